@@ -15,6 +15,8 @@ namespace bellhop::test::model {
 
 class Wire : public std::enable_shared_from_this<Wire> {
  public:
+  static constexpr uint64_t third_retransmission_ms = 1400;  // after the first packet that is dropped
+
   Wire(Clock& clock, std::string name) : clock_(clock), name_(std::move(name)) {}
 
   // --- the peer's end ---
@@ -48,7 +50,14 @@ class Wire : public std::enable_shared_from_this<Wire> {
   }
   // Nothing arrives any more, and bellhop is not told.
   void fall_silent() { is_silent_ = is_peer_gone_ = true; }
-  // The same, but bellhop's calls fail.
+  // The same, but TCP retransmits what bellhop writes from now on.
+  void drop_packets() {
+    fall_silent();
+    drops_packets_ = true;
+  }
+  // UINT64_MAX: no write has been dropped.
+  uint64_t first_dropped_ms() const { return first_dropped_ms_; }
+  // Like fall_silent(), but bellhop's calls fail.
   void reset() {
     fall_silent();
     has_peer_ended_ = is_reset_ = true;
@@ -114,6 +123,9 @@ class Wire : public std::enable_shared_from_this<Wire> {
     bool has_peer_read_all() const override { return wire_->filled_bytes() == 0; }
     bool is_tcp_peer_visible() const override { return false; }
     bool has_peer_ended() const override { return wire_->has_peer_ended_; }
+    bool retransmits_in_vain() const override {
+      return now_ms() - std::min(now_ms(), wire_->first_dropped_ms_) >= third_retransmission_ms;
+    }
 
    private:
     const std::shared_ptr<Wire> wire_;
@@ -169,6 +181,7 @@ class Wire : public std::enable_shared_from_this<Wire> {
     is_full_ = !outbox.empty();
     outbox.own();
     if (count == 0) return 0;
+    if (drops_packets_) first_dropped_ms_ = std::min(first_dropped_ms_, clock_.now_ms);
     if (clock_.wants_frames) noted_bytes_ += note_frames(" < ", Bytes(out_).subspan(noted_bytes_));
     travel(out_at_ms_, delay_to_peer_ms(), [this, count] {
       arrived_bytes_ += count;
@@ -238,10 +251,10 @@ class Wire : public std::enable_shared_from_this<Wire> {
   size_t in_begin_ = 0, out_begin_ = 0, noted_bytes_ = 0;
   size_t arrived_bytes_ = 0;               // of unread()
   uint64_t in_at_ms_ = 0, out_at_ms_ = 0;  // when the latest bytes arrive
-  uint64_t closed_ms_ = UINT64_MAX;
+  uint64_t closed_ms_ = UINT64_MAX, first_dropped_ms_ = UINT64_MAX;
   bool is_closed_ = false, is_shut_ = false, is_full_ = false, has_end_arrived_ = false;
   bool is_reading_ = true, is_peer_gone_ = false, has_peer_ended_ = false;
-  bool is_silent_ = false, is_reset_ = false, is_signal_planned_ = false;
+  bool is_silent_ = false, drops_packets_ = false, is_reset_ = false, is_signal_planned_ = false;
 };
 
 }  // namespace bellhop::test::model

@@ -72,6 +72,7 @@ class LibraryConnection {
       const auto topology = proto::decode_topology_method(request.payload);
       channel.awaited = topology ? topology->reply() : method_of(request) + 1;
       channel.on_reply = on_reply;
+      if (method_of(request) == proto::method::channel_close) channel.record->close_asked_ms = clock_.now_ms;
       send(frame);
     });
   }
@@ -115,6 +116,7 @@ class LibraryConnection {
   void close() {
     clock_.note(record.name + " closes");
     is_closing_ = true;
+    record.close_asked_ms = clock_.now_ms;
     client_.close();
   }
   // When a frame that it sends now reaches bellhop's socket.
@@ -219,6 +221,7 @@ class LibraryConnection {
   }
   // bellhop reads no more once it has decided to close, but first it awaits the spool's answers.
   void on_close(std::string_view text) {
+    record.was_closed_by_bellhop = true;
     const Broker::Peer* const link = stage_.ledger.last_link(record);
     const uint64_t left_ms = link != nullptr ? link->wire->closed_ms() : 0;
     const bool is_for_lost_link =

@@ -1,5 +1,7 @@
-// A simple forwarder. It repeats the required declarations, and hands the spool's messages to the broker's
-// queues without a connection. It loses no confirm, so any repeat is the standby's.
+// A simple forwarder. It makes the required and the owed declarations, and hands the spool's messages to the
+// broker's queues without a connection. It loses no confirm, so any repeat is the standby's. It tries no
+// message twice, because a session cannot tell a refused message that waits from one that is set aside:
+// neither keeps the lane in use.
 #pragma once
 
 #include "test/unit/daemon/proxy/stories/standby/memory_spool.h"
@@ -22,19 +24,33 @@ class SimpleForwarder {
     if (is_planned_) return;
     const size_t count = has_broker() ? std::min(batch_max, spool_.waiting.size()) : 0;
     spool_.pacer.turn(count != 0, clock_.now_ms);
-    if (spool_.waiting.empty()) return release_soon();
+    if (!has_broker()) spool_.flows_until_ms = 0;
+    const bool owes = spool_.broker_memory().owes("/");
+    if (spool_.waiting.empty() && !owes) return release_soon();
+    // An alarm stops no declaration.
+    const bool has_work = count != 0 || (owes && !broker_.is_away());
     is_planned_ = true;
-    clock_.after(count != 0 ? round_ms : 1 + clock_.below(1000), [this, count] {
+    clock_.after(has_work ? round_ms : 1 + clock_.below(1000), [this, count, has_work] {
       is_planned_ = false;
+      if (has_work && !broker_.is_away()) declare();
       if (count != 0 && has_broker()) forward(count);
       plan_round();
     });
   }
-  void forward(size_t count) {
+  void declare() {
     BrokerMemory& memory = spool_.broker_memory();
-    version_ = memory.required_version("/");
-    const DeclarationList required = memory.required("/");
-    for (const proto::TopologyMethod& each : required.all()) topology_.apply(each);
+    if (!spool_.waiting.empty()) {
+      version_ = memory.required_version("/");
+      const DeclarationList required = memory.required("/");
+      for (const proto::TopologyMethod& each : required.all()) topology_.apply(each);
+    }
+    const DeclarationList owed = memory.owed("/");
+    for (const proto::TopologyMethod& each : owed.all()) topology_.apply(each);
+    if (!owed.all().empty()) clock_.note("  forwarder: makes the owed declarations");
+    memory.note_made("/", owed);
+  }
+  void forward(size_t count) {
+    spool_.flows_until_ms = clock_.now_ms + ConfirmPacer::wait_ms_max;
     for (size_t at = 0; at < count; ++at) {
       const Message& message = spool_.waiting[at];
       const std::string queue = topology_.queue_of(message);

@@ -38,13 +38,11 @@ class Ledger {
   }
 
   // --- the spool and the broker ---
-  // `is_lane_busy`: the lane has not been empty for two seconds.
-  void on_append(PublishRecord& publish, bool is_lane_busy) {
+  void on_append(PublishRecord& publish) {
     expect(publish.spools != Spools::no, publish, "enters the spool, which is not for it");
     expect(!std::exchange(publish.was_appended, true), publish, "enters the spool twice");
-    if (publish.begun_ms < recovered_ms) return;
-    clock_.expect(!(is_lane_busy && has_crowd), symptom::busy_lane);
-    expect(false, publish, "is spooled long after the last incident");
+    expect(publish.begun_ms < recovered_ms, publish, "is spooled long after the last incident");
+    expect(!has_waited_for_dead_link(publish), publish, "waits too long for a link that drops its packets");
   }
   // `link` is null for the forwarder.
   void on_routed(const Message& message, const std::string& queue, const Broker::Peer* link) {
@@ -120,7 +118,6 @@ class Ledger {
   Outages outages;
   std::vector<uint64_t> kills_ms;
   uint64_t recovered_ms = never;  // from then on, confirms must come from the broker
-  bool has_crowd = false;
   // The mail whose ack may take effect, and the result that its worker has published before. That may be
   // null.
   std::map<std::string, const PublishRecord*> acks;
@@ -209,6 +206,18 @@ class Ledger {
              peer.wire->closed_ms() >= publish.begun_ms;
     });
   }
+  // The session looks at its socket once a second, and gives the link up 3 s after the third retransmission.
+  bool has_waited_for_dead_link(const PublishRecord& publish) const {
+    constexpr uint64_t wait_ms_max = Wire::third_retransmission_ms + 1000 + 3000 + 1000;
+    const ConnectionRecord& connection = *publish.channel->connection;
+    if (connection.may_need_broker || publish.may_stay_unread) return false;
+    return std::ranges::any_of(broker_.peers(), [&](const Broker::Peer& peer) {
+      const uint64_t lost_ms = peer.wire->first_dropped_ms();
+      return peer.name == connection.name && lost_ms != never &&
+             std::max(lost_ms, publish.whole_ms) + wait_ms_max <
+                 std::min(peer.wire->closed_ms(), clock_.now_ms);
+    });
+  }
   bool has_waited_for_broker(const PublishRecord& publish, uint64_t until_ms) const {
     const uint64_t due_ms = publish.begun_ms + connect_timeout_ms;
     return due_ms <= until_ms && outages.overlap(due_ms, until_ms);
@@ -236,8 +245,14 @@ class Ledger {
     if (publish.spools != Spools::no || has_reached_broker(publish) ||
         publish.number < channel.passed_count || !has_waited_for_broker(publish, channel.ended_ms))
       return {};
-    clock_.expect(channel.connection->has_spooling_publish || channel.close_code == 0,
-                  symptom::dropped_publish);
+    // No outage of a story lasts as long as a patient publish waits, so only its client can end that wait.
+    const ConnectionRecord& connection = *channel.connection;
+    const uint64_t impatient_ms =
+        std::min({connection.spools_from_ms, connection.close_asked_ms, channel.close_asked_ms});
+    if (impatient_ms == never || impatient_ms + connect_timeout_ms > channel.ended_ms) return {};
+    expect(connection.spools_from_ms != never || channel.close_code != 0 ||
+               connection.was_closed_by_bellhop || connection.was_killed,
+           publish, "is lost, although its client's close has succeeded");
     return manual::spool_outage;
   }
   // It or an earlier publish of its channel has an upload that began by `from_ms`, and lasted until `to_ms`.

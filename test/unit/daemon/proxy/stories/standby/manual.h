@@ -22,17 +22,9 @@ inline constexpr std::string_view spool_passed_by =
 // Each is the whole text of a story's fault. Only a rare trait or a rare moment leads to it.
 namespace bellhop::test::model::spooling::symptom {
 
-inline constexpr const char* dropped_publish =
-    "a connection that has never spooled loses a publish without confirms after broker.connect_timeout";
-inline constexpr const char* unmade_declaration =
-    "a declaration that the standby has answered is never made, because its client has left";
-inline constexpr const char* blocked_consumer =
-    "a nearly full spool blocks a consumer although the broker is up";
-inline constexpr const char* revived_queue = "an auto-delete queue comes back after its client has ended it";
 inline constexpr const char* unread_in_drain =
     "a drain drops the first publishes of a channel without confirms, beside a channel that has them";
 inline constexpr const char* unread_at_loss =
     "a drain that loses its broker drops unread publishes of a spooling route";
-inline constexpr const char* busy_lane = "many connections keep the spool in use long after the outage";
 
 }  // namespace bellhop::test::model::spooling::symptom

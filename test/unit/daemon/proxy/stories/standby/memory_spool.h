@@ -1,5 +1,6 @@
 // A spool in memory, with one lane. Its flush may be slow or fail, and it may be full. Like the product's, it
-// paces its confirms, and keeps its messages and facts over a restart.
+// paces its confirms, says when its backlog is nearly through, and keeps its messages and facts over a
+// restart.
 #pragma once
 
 #include "daemon/spool/broker_memory.h"
@@ -44,11 +45,14 @@ class MemorySpool final : public Spool, public SpoolLane {
   void note_fact(const std::string& name, Buffer value) override { facts_[name] = std::move(value); }
 
   bool is_in_use() const override { return !waiting.empty() || !writes_.empty(); }
+  bool is_nearly_through() const override {
+    constexpr size_t last_messages = 512;
+    return !is_in_use() || (size() <= last_messages && clock_.now_ms < flows_until_ms);
+  }
+  void declare_soon() override { on_waiting(); }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
               std::function<void(Result<void>)> done) override {
     const bool is_full = size() + publishes.size() > messages_max;
-    const bool is_busy = is_in_use() && used_since_ms_ + 2000 < clock_.now_ms;
-    if (!is_in_use()) used_since_ms_ = clock_.now_ms;
     Write write{{}, std::move(executor), std::move(done)};
     for (SpooledPublish& each : publishes) {
       Message& message = write.messages.emplace_back(
@@ -56,7 +60,7 @@ class MemorySpool final : public Spool, public SpoolLane {
       message.is_mandatory = each.mandatory;
       PublishRecord& publish = ledger_.of(message);
       clock_.note("  spool: " + publish.id + (is_full ? " finds no room" : " is appended"));
-      ledger_.on_append(publish, is_busy);
+      ledger_.on_append(publish);
       publish.met_full_spool = is_full;
       if (!is_full) publish.in_spool = PublishRecord::InSpool::writing;
     }
@@ -70,7 +74,8 @@ class MemorySpool final : public Spool, public SpoolLane {
 
   size_t messages_max = 100'000;
   uint64_t flush_ms_max = 5, stalls_until_ms = 0;
-  uint64_t fails_one_in = 0;  // of the flushes; 0: none
+  uint64_t fails_one_in = 0;    // of the flushes; 0: none
+  uint64_t flows_until_ms = 0;  // a while after the broker has last taken a message
   std::deque<Message> waiting;
   ConfirmPacer pacer;
   std::function<void()> on_waiting;
@@ -120,7 +125,7 @@ class MemorySpool final : public Spool, public SpoolLane {
   std::optional<BrokerMemory> memory_;
   std::deque<Write> writes_;
   size_t unanswered_ = 0;
-  uint64_t flushed_ms_ = 0, used_since_ms_ = 0, writing_since_ms_ = never, answered_ms_ = 0;
+  uint64_t flushed_ms_ = 0, writing_since_ms_ = never, answered_ms_ = 0;
   bool is_nearly_full_ = false;
 };
 

@@ -28,8 +28,11 @@ struct ConnectionRecord {
   std::string name;
   uint64_t ended_ms = never;
   uint64_t unread_from_ms = never;  // bellhop had decided to close it
+  uint64_t close_asked_ms = never;
+  uint64_t spools_from_ms = never;  // its first publish on a spooling route
   bool was_killed = false, was_drained = false;
-  bool has_spooling_publish = false;
+  bool was_closed_by_bellhop = false;
+  bool may_need_broker = false;       // for a request, or for a publish that the spool does not take
   bool has_long_declaration = false;  // which bellhop does not remember
   bool has_answered_channel = false;  // with confirms or transactions
 };
@@ -40,7 +43,7 @@ struct PublishRecord;
 struct ChannelRecord {
   ConnectionRecord* connection;
   std::vector<PublishRecord*> publishes{};
-  uint64_t ended_ms = never;
+  uint64_t close_asked_ms = never, ended_ms = never;
   uint64_t last_ack_ms = 0;
   uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
   size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker

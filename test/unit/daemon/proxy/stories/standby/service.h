@@ -170,6 +170,8 @@ class Service {
     if (consumes || mode == Mode::transactions || habits_.has_exclusive_queue || habits_.has_long_declaration)
       own.needs_broker = true;
     own.record.has_long_declaration = habits_.has_long_declaration;
+    if (own.needs_broker || habits_.has_chores || habits_.declares_later || habits_.has_auto_delete_queue)
+      own.record.may_need_broker = true;
     const auto enter_mode = [&channel, mode](const proto::Frame&) { channel.mode = mode; };
     if (mode == Mode::confirms)
       own.ask(channel, LibraryConnection::bare(channel.id, proto::method::confirm_select, 1), enter_mode);
@@ -201,9 +203,12 @@ class Service {
     own.needs_broker = true;
     own.ask(channel, topology_frame(channel.id, proto::method::queue_declare, {queue}, auto_delete));
     own.ask(channel, test::consume(channel.id, queue, queue));
-    own.ask(channel, test::cancel(channel.id, queue), [this, queue](const proto::Frame&) {
+    own.ask(channel, test::cancel(channel.id, queue), [this, &own, queue](const proto::Frame&) {
+      // A consumer that the standby has only promised leaves no queue for the broker to delete.
+      const Broker::Peer* const link = stage_.ledger.last_link(own.record);
+      if (link == nullptr || link != stage_.topology.cancelled_on(queue)) return;
       stage_.topology.note_removed(decoded(topology_frame(1, proto::method::queue_delete, {queue})),
-                                   symptom::revived_queue);
+                                   "an auto-delete queue comes back after its client has ended it");
     });
     replace(channel);
   }
@@ -263,9 +268,6 @@ class Service {
   }
   PublishRecord& publish(Channel& channel, Way way) {
     LibraryConnection& own = *connection();
-    // Otherwise many stories would end in symptom::dropped_publish.
-    if (channel.mode == Mode::plain && !own.record.has_spooling_publish && has_way(Way::order))
-      way = Way::order;
     const bool is_event = way == Way::event || (way >= Way::unroutable && clock_.one_in(3));
     const std::string exchange = way == Way::start         ? "starts"
                                  : way == Way::bulk        ? "bulk"
@@ -291,7 +293,8 @@ class Service {
                                 : clock_.one_in(5)   ? padded(id, claim_threshold_bytes + 50)
                                 : !clock_.one_in(10) ? id
                                                      : "";
-    if (spools != Spools::no) own.record.has_spooling_publish = true;
+    if (spools != Spools::no) own.record.spools_from_ms = std::min(own.record.spools_from_ms, clock_.now_ms);
+    if (spools != Spools::yes || way == Way::start) own.record.may_need_broker = true;
     if (way == Way::no_exchange) channel.expects_404 = true;
     if (way == Way::start || way == Way::no_exchange || way == Way::unroutable ||
         (channel.mode == Mode::plain && spools != Spools::yes))
@@ -333,7 +336,8 @@ class Service {
   void work(Channel& channel, const Message& mail) {
     clock_.note(connection()->record.name + " gets " + mail.id());
     clock_.expect(mail.body == mail.id(), mail.id() + " has changed on its way");
-    clock_.expect(!connection()->is_blocked_by_spool, symptom::blocked_consumer);
+    clock_.expect(!connection()->is_blocked_by_spool,
+                  "a nearly full spool blocks a consumer although the broker is up");
     const bool is_transactional = habits_.channels.front() == Mode::transactions;
     for (bool is_final = false; !is_final;) {
       is_final = !is_transactional || !clock_.one_in(4);

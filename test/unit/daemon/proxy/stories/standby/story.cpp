@@ -111,9 +111,17 @@ class StandbyStory {
       at(from_ms, "the broker's connections are cut",
          [this] { broker_.cut([](const auto&) { return true; }); });
     } else if (has("the broker falls silent", 4)) {
-      heartbeat_s_ = 1;
-      for_ms += clock.below(2000);
-      at(from_ms, "the broker falls silent", [this, for_ms] { broker_.vanish(for_ms); });
+      // Otherwise a proxy's kernel acknowledges the packets, and only the heartbeats can tell.
+      const bool drops_packets = has("the network drops packets", 2);
+      if (!drops_packets) heartbeat_s_ = 1;
+      for_ms += clock.below(drops_packets ? 10'000 : 2000);
+      at(from_ms, drops_packets ? "the network drops packets" : "the broker falls silent",
+         [this, for_ms, drops_packets] {
+           for (const Broker::Peer& peer : broker_.peers()) {
+             if (drops_packets && peer.state != Broker::Peer::State::closed) peer.wire->drop_packets();
+           }
+           broker_.vanish(for_ms);
+         });
     } else {
       const bool is_crash = has("the broker crashes", 2);
       at(from_ms, is_crash ? "the broker crashes" : "the broker restarts", [this, for_ms, is_crash] {
@@ -227,7 +235,7 @@ class StandbyStory {
     add(std::move(habits), clock.below(4));
     for (uint64_t left = 2 + clock.below(5); left > 0; --left) mail_ms_.push_back(some_moment_ms());
   }
-  // These are slow to play, or lead to a known fault (manual.h).
+  // These are slow to play, or have only one rule to show.
   void choose_rare_service() {
     const Period first = incidents_.front();
     if (has("bodies above 1 MiB that go to no store", 100)) {
@@ -238,22 +246,21 @@ class StandbyStory {
     } else if (has("a burst of more publishes than the standby keeps", 500)) {
       add({"flood", {Mode::confirms}, {Way::order}, 2000}, 1).has_last_burst = false;
       broker_.read_bytes_max = SIZE_MAX;
-    } else if (has("a publisher has neither confirms nor a spooling route", 300)) {
+    } else if (has("a publisher has neither confirms nor a spooling route", 20)) {
       add({"task", {Mode::plain}, {Way::event}}, 4);
-    } else if (has("a script declares its queue and leaves", 400)) {
+    } else if (has("a script declares its queue and leaves", 20)) {
       Cast& cast = add({.name = "script", .ways = {}, .is_brief = true}, 0);
       cast.bursts_ms = {first.from_ms + 10};
       cast.has_last_burst = false;
-    } else if (has("an auto-delete queue", 1000)) {
+    } else if (has("an auto-delete queue", 20)) {
       add({.name = "caller", .has_auto_delete_queue = true}, 2);
-    } else if (has("many busy connections", 1000)) {
+    } else if (has("many busy connections", 200)) {
       add_crowd();
     }
   }
   // Together they always have a message on its way through the spool, but none has many.
   void add_crowd() {
     constexpr uint64_t connections = 6, pause_ms = 84;
-    ledger_.has_crowd = true;
     for (uint64_t index = 0; index < connections; ++index) {
       Cast& cast = add(
           {"crowd" + std::string(1, static_cast<char>('a' + index)), {Mode::confirms}, {Way::order}, 1}, 0);

@@ -60,12 +60,13 @@ class Topology {
   bool has_exclusive(const std::string& queue) const {
     return owners_.contains(queue) && owners_.at(queue)->state == Broker::Peer::State::open;
   }
+  // The link on which the consumer of this auto-delete queue was cancelled. Null: on none.
+  const Broker::Peer* cancelled_on(const std::string& queue) const {
+    return cancels_.contains(queue) ? cancels_.at(queue) : nullptr;
+  }
   void judge() const {
-    for (const auto& [payload, by] : owed_) {
-      const bool has_left = by->ended_ms != never && broker_.peer_of(by->name) == nullptr;
-      clock_.expect(false, has_left ? symptom::unmade_declaration
-                                    : "the session of " + by->name + " does not make a declaration");
-    }
+    for (const auto& [payload, by] : owed_)
+      clock_.expect(false, "a declaration of " + by->name + " is answered, but never made");
   }
 
   const Broker::Peer* link = nullptr;  // on which the broker's latest frame came
@@ -131,6 +132,7 @@ class Topology {
   }
   // The consumer of an auto-delete queue has the queue's name as its tag.
   void on_cancel(const std::string& tag) {
+    cancels_[tag] = link;
     std::erase_if(made_, [&tag](const proto::TopologyMethod& each) { return each.name == tag; });
   }
 
@@ -139,7 +141,7 @@ class Topology {
   std::vector<proto::TopologyMethod> made_;
   std::map<Buffer, uint64_t> made_ms_;              // the last time, by the method's payload
   std::map<Buffer, const ConnectionRecord*> owed_;  // likewise
-  std::map<std::string, const Broker::Peer*> owners_;
+  std::map<std::string, const Broker::Peer*> owners_, cancels_;
   std::vector<std::pair<proto::TopologyMethod, std::string>> removals_;
 };
 
