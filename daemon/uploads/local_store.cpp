@@ -1,17 +1,13 @@
 #include "daemon/uploads/local_store.h"
 
-#include "daemon/claims/filesystem/filesystem_store.h"
+#include "daemon/claims/drivers/driver_table.h"
 #include "daemon/spool/payload_folder.h"
 
 namespace bellhop {
 
+// No configured store can have this name.
 std::shared_ptr<StoreBackend> make_local_store(const std::string& spool_path) {
-  StorePlace place;
-  place.name = "(spool)";  // no configured store can have this name
-  place.path = PayloadFolder(spool_path).path();
-  place.mode = 0600;
-  place.marker_required = place.makes_marker = false;
-  return std::make_shared<FilesystemStore>(std::move(place), proto::KeyRule::issued, std::nullopt);
+  return make_private_store("(spool)", PayloadFolder(spool_path).path());
 }
 
 }  // namespace bellhop

@@ -1,5 +1,5 @@
 // The store of the local payloads: a filesystem store on the spool's PayloadFolder. It is none of the
-// configuration's stores, so no delivery is ever fetched from it. It has no marker, no id and no retention.
+// configuration's stores, so no delivery is ever fetched from it.
 #pragma once
 
 #include <memory>

@@ -45,7 +45,7 @@ MAY_INCLUDE = {
     "daemon/claims/drivers": [*COMMON, "daemon/claims", *DRIVERS],
     "daemon/broker": [*COMMON, "daemon/wire"],
     "daemon/spool": [*COMMON, "daemon/wire", "daemon/broker"],
-    "daemon/uploads": [*COMMON, "daemon/claims", "daemon/claims/filesystem", "daemon/claims/remote", "daemon/pipeline",
+    "daemon/uploads": [*COMMON, "daemon/claims", "daemon/claims/drivers", "daemon/claims/remote", "daemon/pipeline",
                        "daemon/spool", "daemon/proxy/context"],
     "daemon/runs": [*COMMON, "daemon/wire", "daemon/broker"],
     "daemon/traces": [*COMMON, "daemon/claims/remote"],

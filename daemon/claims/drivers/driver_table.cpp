@@ -1,6 +1,7 @@
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/claims/azure/azure_driver.h"
 #include "daemon/claims/filesystem/filesystem_driver.h"
+#include "daemon/claims/filesystem/filesystem_store.h"
 #include "daemon/claims/gcs/gcs_driver.h"
 #include "daemon/claims/memory/memory_driver.h"
 #include "daemon/claims/s3/s3_driver.h"
@@ -23,6 +24,15 @@ struct DriverRows {
 
 std::unique_ptr<StoreDriver> driver_of(const config::Store& store) {
   return std::visit(DriverRows{store}, store.kind);
+}
+
+std::shared_ptr<StoreBackend> make_private_store(const std::string& name, const std::string& directory) {
+  StorePlace place;
+  place.name = name;
+  place.path = directory;
+  place.mode = 0600;
+  place.marker_required = place.makes_marker = false;
+  return std::make_shared<FilesystemStore>(std::move(place), proto::KeyRule::issued, std::nullopt);
 }
 
 }  // namespace bellhop

@@ -62,7 +62,7 @@ void CommandReader::on_publish(const Frame& frame) {
   if (!terms) return;
   if (terms->spools) begun_.command.kind = Command::Kind::spoolable;
   begun_.command.message.route = std::move(terms->route);
-  if (terms->local != nullptr) begun_.command.message.local = std::move(*terms->local);
+  if (LocalPayload* const payload = terms->local.get()) begun_.command.message.local = std::move(*payload);
   begun_.command.room = std::move(terms->room);
   if (terms->store == nullptr) return;
   Claim claim;
@@ -87,7 +87,7 @@ bool CommandReader::find_room(const Frame& header, bool may_wait) {
     const uint64_t bytes = header.payload.size() + content.value().body_bytes;
     Quota& all = state_.shared.spoolable_bodies;
     begun_.own_room = QuotaShare(own_room_, bytes);
-    if (!begun_.own_room && !command.message.local) command.room = QuotaShare(all, bytes);
+    if (!begun_.own_room && !command.message.local.has_value()) command.room = QuotaShare(all, bytes);
     if (begun_.own_room || command.room) {
       command.message.exchange = publish.value().exchange;
       command.message.routing_key = publish.value().routing_key;
