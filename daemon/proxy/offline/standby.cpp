@@ -20,11 +20,6 @@ constexpr uint64_t held_bytes_max = uint64_t{4} << 20;
 // The room may be that of a client which stopped in the middle of a body.
 constexpr uint64_t room_wait_ms_max = 60'000;
 
-bool is_channel_close(const Command& command) {
-  return command.kind == Command::Kind::method &&
-         method_number(whole_frame(command.frames).payload) == method::channel_close;
-}
-
 // The standby waits for the broker on its own account, and the channel's commands wait with it.
 bool is_busy_at_broker(const StandbyChannel& channel) {
   using enum StandbyChannel::Phase;
@@ -190,22 +185,27 @@ uint64_t Standby::patience_end_ms(const Command& command) const {
   if (uses_spool_since_ms_) end_after(*uses_spool_since_ms_);
   if (closes_since_ms_) end_after(*closes_since_ms_);
   const auto queue = queues_.find(command.channel);
-  if (queue != queues_.end() && is_channel_close(queue->second.back()))
+  if (queue != queues_.end() && queue->second.back().kind == Command::Kind::method)
     end_after(queue->second.back().came_ms);
   return end_ms;
 }
 
-// It must not pass a declaration that it may need, or a close.
+// Nothing passes a method, such as a declaration that it may need, or a close.
 bool Standby::may_pass(const Command& command, const std::list<Command>& queue) const {
-  const auto is_other_publish = [](const Command& each) {
+  if (state_.to_broker != nullptr || !queue.front().is_patient) return false;
+  if (command.kind == Command::Kind::method) {
+    const auto topology = decode_topology_method(whole_frame(command.frames).payload);
+    if (!topology || !declarations_.is_remembered(*topology)) return false;
+  } else if (command.kind != Command::Kind::spoolable) {
+    return false;
+  }
+  return std::ranges::all_of(queue, [](const Command& each) {
     return (each.kind == Command::Kind::publish && !each.is_too_large) || each.kind == Command::Kind::body ||
            each.kind == Command::Kind::passed;
-  };
-  return command.kind == Command::Kind::spoolable && state_.to_broker == nullptr &&
-         queue.front().is_patient && std::ranges::all_of(queue, is_other_publish);
+  });
 }
 
-// A publish has passed this queue.
+// A command has passed this queue.
 void Standby::keep_place(std::list<Command>& queue) {
   StandbyChannel* const channel = channels_.find(queue.front().channel);
   if (channel == nullptr || queue.back().kind == Command::Kind::passed) return;

@@ -13,11 +13,12 @@
 // and would have kept them. So on a connection that has never used the spool, such a publish is *patient*:
 //
 // 1. It waits as long as a late publish does (publish/late_publishes.h).
-// 2. Once the client closes the channel or the connection, or uses the spool, it waits broker.connect_timeout
-//    more. If it is then refused, the connection's close gets no close-ok, which would hide the loss.
+// 2. Once the client awaits an answer behind it, closes the connection, or uses the spool, it waits
+//    broker.connect_timeout more. If it is then refused, the connection's close gets no close-ok, which would
+//    hide the loss.
 // 3. A publish of a spooling route passes it, because the refusal closes the channel. If the spool refuses
-// that
-//    publish, the channel is closed only behind the patient one.
+//    that publish, the channel is closed only behind the patient one.
+// 4. A declaration that memory can answer passes it too, because many clients repeat theirs for each publish.
 //
 // It does no I/O. One thread (the session's).
 #pragma once
