@@ -499,6 +499,7 @@ bool Standby::can_answer(const StandbyChannel& channel, const StandbyChannel::Re
 }
 
 void Standby::take_over_requests(StandbyChannel& channel) {
+  channel.broker.is_open = false;  // an answer may close the channel
   for (const StandbyChannel::Request& request : std::exchange(channel.broker.requests, {})) {
     if (!request.topology) {
       if (!request.is_reopening) ask(channel, {}, request.reply);
