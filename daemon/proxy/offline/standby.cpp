@@ -523,10 +523,14 @@ std::optional<uint64_t> Standby::oldest_request_ms() {
   std::optional<uint64_t> oldest_ms;
   if (!may_await_reply_) return oldest_ms;
   const auto note = [&oldest_ms](uint64_t at_ms) { oldest_ms = std::min(at_ms, oldest_ms.value_or(at_ms)); };
+  // Memory would tell a monitor that the queue is empty, so only a publisher's question for a queue counts.
+  const auto counts = [this](const StandbyChannel::Request& each) {
+    const bool asks_for_queue = each.topology && each.topology->passive && each.topology->is_about_queue();
+    return !each.is_reopening && each.in_turn == 0 && (!asks_for_queue || uses_spool());
+  };
   for (const auto& [id, channel] : channels_.all()) {
     const auto& requests = channel.broker.requests;
-    const auto first = std::ranges::find_if(
-        requests, [](const auto& each) { return !each.is_reopening && each.in_turn == 0; });
+    const auto first = std::ranges::find_if(requests, counts);
     if (first != requests.end()) note(first->asked_ms);
     if (channel.phase == StandbyChannel::Phase::relay_closing) note(channel.broker.close_asked_ms);
   }
