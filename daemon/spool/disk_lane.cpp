@@ -117,11 +117,31 @@ Result<std::vector<WaitingPublish>> DiskLane::read_waiting(uint64_t after_id, si
     const uint64_t now = now_ms();
     for (const LogEntry& entry : files.read(name, false, after_id, count)) {
       if (!out.empty() && bytes + entry.bytes > bytes_max) break;
-      auto publish = files.message(entry.id);
-      if (!publish) continue;
+      auto waiting_publish = read_one(files, entry, now);
+      if (!waiting_publish) continue;
       bytes += entry.bytes;
-      out.push_back({entry.id, entry.accepted_ms, now - std::min(now, entry.spooled_ms), entry.bytes,
-                     std::move(*publish)});
+      out.push_back(std::move(*waiting_publish));
+    }
+  });
+  if (!read) return Error{read.error()};
+  return out;
+}
+
+std::optional<WaitingPublish> DiskLane::read_one(SpoolFiles& files, const LogEntry& entry, uint64_t now_ms) {
+  auto publish = files.message(entry.id);
+  if (!publish) return std::nullopt;
+  return WaitingPublish{entry.id, entry.accepted_ms, now_ms - std::min(now_ms, entry.spooled_ms), entry.bytes,
+                        std::move(*publish)};
+}
+
+Result<std::vector<std::optional<WaitingPublish>>> DiskLane::read_these(const std::vector<uint64_t>& ids,
+                                                                        uint64_t bytes_max) {
+  std::vector<std::optional<WaitingPublish>> out;
+  const auto read = shared_.disk->run(Kind::read, [&](SpoolFiles& files) {
+    for (uint64_t bytes = 0; out.size() < ids.size() && bytes < bytes_max;) {
+      const auto entry = files.find(name, false, ids[out.size()]);
+      out.push_back(entry ? read_one(files, *entry, now_ms()) : std::nullopt);
+      if (entry) bytes += entry->bytes;
     }
   });
   if (!read) return Error{read.error()};

@@ -98,6 +98,10 @@ class DiskLane final : public SpoolLane {
   // Waits for the disk. The next messages in order: at most `count`, and at most `bytes_max` unless the
   // first alone has more.
   Result<std::vector<WaitingPublish>> read_waiting(uint64_t after_id, size_t count, uint64_t bytes_max);
+  // Waits for the disk. The first of these messages, up to about `bytes_max`. One that waits no longer is
+  // nothing.
+  Result<std::vector<std::optional<WaitingPublish>>> read_these(const std::vector<uint64_t>& ids,
+                                                                uint64_t bytes_max);
   // Waits for the disk. Those of `ids` that wait no longer.
   Result<std::vector<uint64_t>> find_gone(std::vector<uint64_t> ids);
   // The broker has confirmed these.
@@ -134,6 +138,7 @@ class DiskLane final : public SpoolLane {
   // The spool's thread.
   using Placed = std::map<DiskLane*, Change>;  // what an append has put into upload queues
   void put(SpoolFiles& files, const std::vector<SpooledPublish>& publishes, Placed& placed);
+  static std::optional<WaitingPublish> read_one(SpoolFiles& files, const LogEntry& entry, uint64_t now_ms);
   void count_appended(const Change& change);
   void find_oldest(SpoolFiles& files);
   void count(const Change& change);

@@ -161,21 +161,29 @@ Result<void> LaneSender::fill_next() {
   return {};
 }
 
-// They came before all that is in next_, so they go first when they go.
+// They came before all that is in next_, so they go first when they go. Beside appends each read waits for a
+// flush, so the reads grow while all that they bring can be sent.
 Result<void> LaneSender::send_due() {
-  while (!due_.empty() && due_.begin()->first <= now_ms_ && may_send()) {
-    const auto first = due_.begin();
-    const uint64_t id = first->second;
-    auto read = lane_.read_waiting(id - 1, 1, 1);
-    if (!read) return Error{read.error()};
-    if (read.value().empty() || read.value()[0].id != id) {
-      move_to(Stage::gone, id);  // somebody dropped it
-    } else {
-      const Step step = send(read.value()[0]);
-      if (step == Step::waits) break;
-      if (step == Step::lacks_exchange) due_.emplace(now_ms_ + pause_ms_max, id);
+  for (size_t count = 1; !due_.empty() && due_.begin()->first <= now_ms_ && may_send(); count *= 4) {
+    std::vector<DueMessages::iterator> places;
+    std::vector<uint64_t> ids;
+    count = std::min(count, window - in_flight_.size());
+    for (auto at = due_.begin(); at != due_.end() && at->first <= now_ms_ && ids.size() < count; ++at) {
+      places.push_back(at);
+      ids.push_back(at->second);
     }
-    due_.erase(first);
+    const auto read = lane_.read_these(ids, window_bytes);
+    if (!read) return Error{read.error()};
+    for (size_t i = 0; i < read.value().size(); ++i) {
+      if (const std::optional<WaitingPublish>& waiting = read.value()[i]) {
+        const Step step = may_send() ? send(*waiting) : Step::waits;
+        if (step == Step::waits) return {};
+        if (step == Step::lacks_exchange) due_.emplace(now_ms_ + pause_ms_max, ids[i]);
+      } else {
+        move_to(Stage::gone, ids[i]);  // somebody dropped it
+      }
+      due_.erase(places[i]);
+    }
   }
   return {};
 }
