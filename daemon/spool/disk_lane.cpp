@@ -209,6 +209,7 @@ void DiskLane::set_aside(uint64_t id, SetAside why, std::string reason) {
       },
       [this, why, changed](const Result<void>& outcome) {
         if (!outcome) has_skipped_ = true;
+        if (!outcome && parent != nullptr) ++revision;  // it holds up its upload queue
         if (!outcome || !changed->is_set_aside) return;
         ++shared_.set_aside_for[static_cast<size_t>(why)];
         const auto bytes = static_cast<int64_t>(changed->bytes);
