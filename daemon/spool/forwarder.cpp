@@ -60,9 +60,25 @@ void Forwarder::run() {
       is_failing_ = was_hurried == is_hurried_;  // an attempt from before hurry() does not count
     }
     if (lane_.waiting != 0) tell_waiting(lane_, done.error());
+    if (memory_.owes(lane_.vhost)) note_still_owed(done.error());
     set_aside_old_ones();
     thread_.wait_until([this] { return !is_failing_; }, thread_.back_off());
   }
+}
+
+// The virtual host may be gone for good, so the declarations wait no longer than a message would.
+void Forwarder::note_still_owed(const std::string& reason) {
+  if (!owes_since_ms_) owes_since_ms_ = now_ms();
+  if (now_ms() < *owes_since_ms_ + access_().config->spool->max_age_ms) {
+    if (lane_.waiting == 0)
+      tell_trouble(trouble, lane_.vhost, "declarations that the spool has answered wait for the broker",
+                   {{"vhost", lane_.vhost}, {"reason", reason}});
+    return;
+  }
+  owes_since_ms_.reset();
+  memory_.note_made(lane_.vhost, memory_.owed(lane_.vhost));
+  log_warn("declarations that the spool has answered are given up after spool.max_age",
+           {{"vhost", lane_.vhost}, {"reason", reason}});
 }
 
 // While no LaneSender comes to them. Their payloads are kept alive only once they are set aside.
@@ -84,6 +100,7 @@ Result<void> Forwarder::forward() {
     return Error{connection.error()};
   }
   is_failing_ = false;
+  owes_since_ms_.reset();
   if (has_trouble())
     trouble_over(trouble, lane_.vhost, "spool is forwarded again",
                  {{"vhost", lane_.vhost}, {"waiting", lane_.waiting.load()}});

@@ -15,6 +15,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 
 #include "config/config.h"
 #include "daemon/broker/broker_thread.h"
@@ -59,13 +60,15 @@ class Forwarder {
   Result<void> log_in(BrokerClient& connection, const config::Config& config);
   Result<void> serve(BrokerClient& connection, const config::Broker& at_login);
   void set_aside_old_ones();
+  void note_still_owed(const std::string& reason);
 
   BrokerMemory& memory_;
   DiskLane& lane_;
   const Access access_;
   std::atomic<bool> is_hurried_{false};
-  std::atomic<bool> is_failing_{false};  // the last connection was refused or lost
-  std::mutex mutex_;                     // for changing both
+  std::atomic<bool> is_failing_{false};    // the last connection was refused or lost
+  std::mutex mutex_;                       // for changing both
+  std::optional<uint64_t> owes_since_ms_;  // its thread: the first of the failures in a row
   PoisonSearch poison_;
   SkippedDeclarations skipped_;  // its thread: until a connection ends for another reason
   BrokerThread thread_;
