@@ -129,16 +129,19 @@ Result<QuotaShare> DiskSpool::reserve_payload(uint64_t bytes) {
   return share;
 }
 
-// A damaged file may name any of them.
+// A damaged file may name any of them. Hashes take less memory than keys, and a collision only spares an
+// orphan.
 void DiskSpool::remove_orphans() {
-  std::set<std::string> keys;
-  const auto read = shared_.disk->run(Kind::read, [&keys](SpoolFiles& files) {
-    for (const auto& file : files.all()) {
-      for (std::string& key : file->local_keys()) keys.insert(std::move(key));
-    }
+  const std::hash<std::string> hash;
+  std::vector<size_t> named;
+  const auto read = shared_.disk->run(Kind::read, [&](SpoolFiles& files) {
+    for (const auto& file : files.all())
+      file->for_each_local_key([&](const std::string& key) { named.push_back(hash(key)); });
   });
   if (!read || shared_.disk->damaged_files() != 0) return;
-  if (const size_t removed = payloads_.remove_all_but(keys); removed != 0)
+  std::ranges::sort(named);
+  const auto is_named = [&](const std::string& key) { return std::ranges::binary_search(named, hash(key)); };
+  if (const size_t removed = payloads_.remove_all_but(is_named); removed != 0)
     log_info("local payloads without a message removed", {{"path", payloads_.path()}, {"removed", removed}});
 }
 

@@ -32,12 +32,12 @@ void PayloadFolder::remove(const std::string& key) const {
                {{"file", file}, {"reason", reason}});
 }
 
-size_t PayloadFolder::remove_all_but(const std::set<std::string>& keys) const {
+size_t PayloadFolder::remove_all_but(const std::function<bool(const std::string& key)>& is_named) const {
   size_t removed = 0;
   std::error_code error;
   for (std::filesystem::directory_iterator at(path_, error), end; !error && at != end; at.increment(error)) {
     const std::string name = at->path().filename();
-    if (proto::is_issued_name(name) && keys.contains(proto::key_of_object(name))) continue;
+    if (proto::is_issued_name(name) && is_named(proto::key_of_object(name))) continue;
     if (::unlink(at->path().c_str()) == 0) ++removed;
   }
   return removed;

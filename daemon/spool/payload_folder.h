@@ -2,7 +2,7 @@
 // its files (uploads/local_store.h), and the spool removes them. Any thread; the calls wait for the disk.
 #pragma once
 
-#include <set>
+#include <functional>
 #include <string>
 
 #include "proto/result.h"
@@ -18,8 +18,8 @@ class PayloadFolder {
   Result<void> make() const;
   // A failure is logged, and the next start removes the file.
   void remove(const std::string& key) const;
-  // Removes all files but those of these keys. Gives how many.
-  size_t remove_all_but(const std::set<std::string>& keys) const;
+  // Removes all files but those whose keys are named. Gives how many.
+  size_t remove_all_but(const std::function<bool(const std::string& key)>& is_named) const;
 
  private:
   std::string path_;

@@ -307,12 +307,10 @@ std::optional<LocalPayload> SpoolFile::local_payload(uint64_t id) {
   return LocalPayload{query.text(0), query.text(1), static_cast<uint64_t>(query.number(2)), query.text(3)};
 }
 
-std::vector<std::string> SpoolFile::local_keys() {
-  std::vector<std::string> out;
-  if (!has_uploads_) return out;
+void SpoolFile::for_each_local_key(const std::function<void(const std::string&)>& visit) {
+  if (!has_uploads_) return;
   Query query(*database_, "SELECT key FROM payload");
-  while (query.next()) out.push_back(query.text(0));
-  return out;
+  while (query.next()) visit(query.text(0));
 }
 
 SpoolFile::State SpoolFile::state() {

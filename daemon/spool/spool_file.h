@@ -14,6 +14,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -108,7 +109,7 @@ class SpoolFile {
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
   std::optional<LocalPayload> local_payload(uint64_t id);
   // Also of the messages that are removed, but not yet deleted.
-  std::vector<std::string> local_keys();
+  void for_each_local_key(const std::function<void(const std::string&)>& visit);
   std::vector<LogCount> count();
   State state();
   std::vector<std::pair<std::string, Buffer>> facts();
