@@ -113,7 +113,21 @@ void CurlLoop::add(CurlTransfer& transfer) {
 
 void CurlLoop::remove(CurlTransfer& transfer) {
   shorten_name_cache();  // it may have stalled
+  if (const auto fd = socket_of(transfer)) discard_send_queue_at_close(*fd);
   curl_.multi_remove_handle(multi_, transfer.easy());
+}
+
+// CURLINFO_ACTIVESOCKET knows the socket only after the transfer has ended.
+std::optional<curl_socket_t> CurlLoop::socket_of(const CurlTransfer& transfer) const {
+  for (const auto& [fd, user] : users_) {
+    if (user == transfer.easy()) return fd;
+  }
+  return {};
+}
+
+SendQueue CurlLoop::send_queue(const CurlTransfer& transfer) const {
+  const auto fd = socket_of(transfer);
+  return fd ? send_queue_of(*fd) : SendQueue{};
 }
 
 void CurlLoop::shorten_name_cache() {
@@ -122,8 +136,8 @@ void CurlLoop::shorten_name_cache() {
 
 // libcurl 7.88 cannot be told to empty its pool. But it checks a connection before reusing it.
 void CurlLoop::drop_idle_connections() {
-  for (const auto& [fd, is_idle] : is_idle_) {
-    if (is_idle) ::shutdown(fd, SHUT_RDWR);
+  for (const auto& [fd, user] : users_) {
+    if (user == nullptr) ::shutdown(fd, SHUT_RDWR);
   }
 }
 
@@ -137,19 +151,19 @@ bool CurlLoop::admit_lookup() {
 
 int CurlLoop::on_open(void* self, curl_socket_t fd, curlsocktype) {
   static_cast<CurlLoop*>(self)->lookups_since_connect_ = 0;
-  static_cast<CurlLoop*>(self)->is_idle_[fd] = true;
+  static_cast<CurlLoop*>(self)->users_[fd] = nullptr;
   return CURL_SOCKOPT_OK;
 }
 
 int CurlLoop::on_close(void* self, curl_socket_t fd) {
-  static_cast<CurlLoop*>(self)->is_idle_.erase(fd);
+  static_cast<CurlLoop*>(self)->users_.erase(fd);
   return ::close(fd);
 }
 
-int CurlLoop::on_socket(CURL*, curl_socket_t fd, int what, void* self, void* socket) {
+int CurlLoop::on_socket(CURL* easy, curl_socket_t fd, int what, void* self, void* socket) {
   auto* const owner = static_cast<CurlLoop*>(self);
   auto* poll = static_cast<Poll*>(socket);  // libcurl keeps it for the socket
-  if (owner->is_idle_.contains(fd)) owner->is_idle_[fd] = what == CURL_POLL_REMOVE;
+  if (owner->users_.contains(fd)) owner->users_[fd] = what == CURL_POLL_REMOVE ? nullptr : easy;
   if (what == CURL_POLL_REMOVE) {
     delete poll;
     return 0;

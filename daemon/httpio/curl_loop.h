@@ -11,10 +11,12 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "daemon/httpio/authorities.h"
 #include "daemon/httpio/curl_library.h"
+#include "daemon/httpio/send_queue.h"
 #include "daemon/os/mailbox.h"
 #include "daemon/os/uv_handle.h"
 
@@ -51,8 +53,11 @@ class CurlLoop {
   uv_loop_t* uv() { return &loop_; }
   uint64_t now_ms() { return uv_now(&loop_); }
   void add(CurlTransfer& transfer);
-  // Ends the transfer without calling it. Not inside a callback of libcurl.
+  // Ends the transfer without calling it, and drops what its socket has not sent yet. Not inside a callback
+  // of libcurl.
   void remove(CurlTransfer& transfer);
+  // Of the transfer's connection. All zero while it has none.
+  SendQueue send_queue(const CurlTransfer& transfer) const;
   // Shuts down the connections that no transfer uses, so that the next transfers make new ones.
   void drop_idle_connections();
   // Whether a transfer may start a name lookup now. libcurl gives each a thread, which outlives a cancelled
@@ -70,6 +75,7 @@ class CurlLoop {
   static int on_open(void* self, curl_socket_t fd, curlsocktype purpose);
   static int on_close(void* self, curl_socket_t fd);
   static int on_timer(CURLM* multi, long timeout_ms, void* self);
+  std::optional<curl_socket_t> socket_of(const CurlTransfer& transfer) const;
   void run_backlog();
   void shorten_name_cache();
   void act(curl_socket_t fd, int events);
@@ -78,7 +84,7 @@ class CurlLoop {
   uv_loop_t loop_{};
   Timer timer_;
   CURLM* multi_ = nullptr;
-  std::map<curl_socket_t, bool> is_idle_;  // of each connection
+  std::map<curl_socket_t, const CURL*> users_;  // of each connection; null while it is idle
   std::string extra_bundle_;
   std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;

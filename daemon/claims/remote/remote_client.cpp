@@ -18,6 +18,14 @@ constexpr Backoff throttled_backoff{100, 1000};
 // nothing takes its place from it: so who has none gets one, also when large payloads have all the others.
 constexpr Shares request_shares{
     .all_max = 64, .one_kind_max = 56, .one_line_max = 32, .with_first_places_max = 128};
+// The next write may begin during this tail of a body, so that the link does not idle in between.
+constexpr uint64_t body_tail_bytes = uint64_t{16} << 10;
+// But a part waits this long for the previous part's answer, and so gets its connection. A new connection
+// would overfill the link's queue while it finds the link's rate.
+constexpr uint64_t part_answer_wait_ms = 1000;
+// Small writes spend much of their time on round trips, so several share one place on a thin link.
+constexpr uint64_t small_write_bytes_max = uint64_t{256} << 10;
+constexpr size_t small_writes_per_place = 4;
 
 bool is_throttling(const RemoteAnswer& answer) {
   return answer.status == 429 || answer.status == 503;
@@ -71,6 +79,7 @@ size_t RemoteClient::calls_of(const void* owner, Work work) const {
 }
 
 void RemoteClient::start(const std::shared_ptr<RemoteCall>& call) {
+  call->serial_ = started_calls_++;
   calls_.insert(call);
   queue(call);
   pump();
@@ -104,7 +113,10 @@ void RemoteClient::cancel(const std::shared_ptr<RemoteCall>& call) {
 void RemoteClient::leave(const std::shared_ptr<RemoteCall>& call) {
   call->straggler_.reset();
   if (call->state_ == RemoteCall::State::running) turns_.ended(call->owner, call->work);
-  if (call->state_ == RemoteCall::State::queued) turns_.erase(call->owner, call->work, call);
+  if (call->state_ == RemoteCall::State::queued) {
+    turns_.erase(call->owner, call->work, call);
+    std::erase(waiting_for_link_, call);
+  }
   call->move_to(RemoteCall::State::over);
   calls_.erase(call);
 }
@@ -113,17 +125,89 @@ void RemoteClient::pump() {
   if (pumping_) return;  // the loop below goes on with what has changed
   pumping_ = true;
   turns_.limit(Work::write, write_window_.writes_max(transport_->now_ms()));
+  for (; !waiting_for_link_.empty(); waiting_for_link_.pop_back()) {
+    const auto& call = waiting_for_link_.back();
+    turns_.push_front(call->owner, call->work, call);
+  }
+  const bool is_thin = uplink_.is_thin(transport_->now_ms());
+  Senders sending = is_thin ? senders() : Senders();
   while (turns_.has_next()) {
     if (auto signer = credentials_->signer()) {
       unsigned_since_ms_.reset();
       const std::shared_ptr<RemoteCall> call = std::move(turns_.take()->job);
-      run(call, std::move(signer));
+      if (!is_thin || takes_place_on_link(*call, sending)) {
+        run(call, std::move(signer));
+      } else {
+        turns_.ended(call->owner, call->work);
+        waiting_for_link_.push_back(call);
+      }
     } else if (!end_waits_for_credentials()) {
       break;
     }
   }
   pumping_ = false;
   arm();
+}
+
+RemoteClient::Senders RemoteClient::senders() const {
+  Senders found;
+  for (const auto& call : calls_) {
+    if (call->transfer_ != nullptr) takes_place_on_link(*call, found);
+  }
+  return found;
+}
+
+bool RemoteClient::needs_link(const RemoteCall& call) const {
+  if (call.work != Work::write || call.body_bytes() <= body_tail_bytes) return false;
+  if (call.transfer_ == nullptr || call.delivered_bytes_ + body_tail_bytes < call.body_bytes()) return true;
+  return call.is_part && awake_ms() < call.delivered_at_awake_ms_ + part_answer_wait_ms;
+}
+
+// Counts the call among the `senders`. Returns whether there is a place for it, or it needs none.
+bool RemoteClient::takes_place_on_link(const RemoteCall& call, Senders& senders) const {
+  if (!needs_link(call)) return true;
+  const WriteKind kind = call.is_part                                 ? WriteKind::part
+                         : call.body_bytes() <= small_write_bytes_max ? WriteKind::small
+                                                                      : WriteKind::large;
+  return ++senders[{call.owner, kind}] <=
+         uplink_.places() * (kind == WriteKind::small ? small_writes_per_place : 1);
+}
+
+void RemoteClient::check_progress() {
+  const uint64_t now_ms = transport_->now_ms();
+  for (const auto& call : calls_) {
+    if (call->straggler_ != nullptr) call->straggler_->check_progress();
+    if (call->transfer_ == nullptr) continue;
+    const BodyProgress progress = call->transfer_->check_progress();
+    const uint64_t before_bytes = std::exchange(call->delivered_bytes_, progress.delivered_bytes);
+    if (progress.delivered_bytes <= before_bytes) continue;
+    uplink_.note_delivery(now_ms, progress.delivered_bytes - before_bytes, progress.queue);
+    // It may have happened right after the previous check.
+    const uint64_t checked_at_ms = awake_ms() - std::min(awake_ms(), check_interval_ms);
+    call->delivered_at_awake_ms_ = std::max(call->sent_at_awake_ms_, checked_at_ms);
+  }
+  const bool was_thin = uplink_.is_thin(now_ms);
+  uplink_.judge(now_ms);
+  if (!was_thin && uplink_.is_thin(now_ms)) requeue_surplus_writes();
+}
+
+// The oldest writes keep their places. A body that was sent whole may be stored at any moment, so it runs on.
+void RemoteClient::requeue_surplus_writes() {
+  std::vector<std::shared_ptr<RemoteCall>> oldest_first(calls_.begin(), calls_.end()), surplus;
+  std::ranges::sort(oldest_first, {}, [](const auto& call) { return call->serial_; });
+  Senders sending;
+  for (const auto& call : oldest_first) {
+    if (call->transfer_ == nullptr || takes_place_on_link(*call, sending)) continue;
+    if (call->has_barely_begun() && !call->has_sent_all() && !call->once) surplus.push_back(call);
+  }
+  for (; !surplus.empty(); surplus.pop_back()) {
+    const auto& call = surplus.back();
+    on_repeat_(RepeatCause::slow, call->request.method + ": the link is thin, so uploads take turns");
+    call->transfer_.reset();
+    call->attempt_--;
+    turns_.ended(call->owner, call->work);
+    requeue(call);
+  }
 }
 
 // Fails the calls that have waited long enough. Returns whether there were any.
@@ -159,7 +243,8 @@ void RemoteClient::run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<
 
 void RemoteClient::send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer) {
   call->sent_at_ms_ = transport_->now_ms();
-  call->sent_at_awake_ms_ = awake_ms();
+  call->sent_at_awake_ms_ = call->delivered_at_awake_ms_ = awake_ms();
+  call->delivered_bytes_ = 0;
   call->signed_with_ = std::move(signer);
   if (call->before_attempt) call->before_attempt(call->attempt_);
   auto done = [this, weak = std::weak_ptr(call), sent_at_ms = call->sent_at_awake_ms_](RemoteAnswer answer) {
@@ -194,14 +279,22 @@ void RemoteClient::repeat_stragglers() {
   }
   for (const auto& call : candidates) {
     const uint64_t age_ms = awake_ms() - call->sent_at_awake_ms_;
-    if (!stragglers_.is_straggler(call->direction(), *call->payload_bytes, running_bytes, age_ms)) continue;
+    const auto is_too_long = [&](uint64_t ms) {
+      return stragglers_.is_straggler(call->direction(), *call->payload_bytes, running_bytes, ms);
+    };
+    // A repeat sends the delivered bytes again. That can pay if the attempt hangs, or has hardly any. On a
+    // thin link it cannot, because there all attempts are slow, and pause after each lost packet.
+    const bool is_on_thin_link = call->request.body && uplink_.is_thin(transport_->now_ms());
+    const bool hangs = !is_on_thin_link && is_too_long(awake_ms() - call->delivered_at_awake_ms_);
+    const bool loses_little = is_on_thin_link ? call->delivered_bytes_ == 0 : call->has_barely_begun();
+    if (!hangs && !(loses_little && is_too_long(age_ms))) continue;
     auto signer = credentials_->signer();
     if (!signer || !stragglers_.take_repeat()) return;
     on_repeat_(RepeatCause::slow, fmt::format("{}: not done after {} ms", call->request.method, age_ms));
     call->repeated_after_ms_ = age_ms;
     call->runs_early_repeat_ = true;
     call->may_have_been_done |= call->has_sent_all();
-    if (call->races_repeat && call->has_sent_all()) call->straggler_.swap(call->transfer_);
+    if (hangs && call->races_repeat && call->has_sent_all()) call->straggler_.swap(call->transfer_);
     call->transfer_.reset();
     transport_->drop_idle_connections();
     send(call, std::move(signer));
@@ -210,7 +303,10 @@ void RemoteClient::repeat_stragglers() {
 
 void RemoteClient::note_success(const RemoteCall& call) {
   if (call.work == Work::write) outage_since_ms_.reset();
-  if (call.work == Work::write && call.request.body) write_window_.note_success(transport_->now_ms());
+  if (call.work == Work::write && call.request.body) {
+    write_window_.note_success(transport_->now_ms());
+    uplink_.note_delivery(transport_->now_ms(), call.body_bytes() - call.delivered_bytes_);
+  }
   if (!call.payload_bytes) return;
   const uint64_t bytes = *call.payload_bytes, took_ms = awake_ms() - call.sent_at_awake_ms_;
   stragglers_.note_success(call.direction(), bytes, took_ms);
@@ -265,6 +361,8 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
   call->transfer_.reset();
   // What has silenced one connection, such as a NAT gateway that forgot it, has often silenced all.
   if (answer.stalled) transport_->drop_idle_connections();
+  // Writes that took turns on a broken link would each wait for the timeouts of all before them.
+  if (answer.code == CURLE_OPERATION_TIMEDOUT && !uplink_.is_moving(transport_->now_ms())) uplink_.forget();
   // A sink that refuses a piece ends the transfer with CURLE_WRITE_ERROR.
   if (call->doubt && answer.status >= 200 && answer.status < 300 &&
       (answer.code == CURLE_OK || answer.code == CURLE_WRITE_ERROR) && !answer.endless)
@@ -335,6 +433,7 @@ void RemoteClient::tick() {
     overslept_ms_ += now - *check_at_ms_;
     check_at_ms_ = now + check_interval_ms;
   }
+  check_progress();
   std::vector<std::shared_ptr<RemoteCall>> stalled;
   for (const auto& call : calls_) {
     if (call->straggler_ != nullptr && call->straggler_->is_stalled()) call->straggler_.reset();
@@ -358,7 +457,7 @@ void RemoteClient::tick() {
 void RemoteClient::arm() {
   // A check that is planned keeps its time, or steady traffic would put it off for ever. Calls that wait for
   // credentials need checks too: asking for a signer makes their source try again.
-  if (turns_.running() == 0 && turns_.queued() == 0)
+  if (turns_.running() == 0 && turns_.queued() == 0 && waiting_for_link_.empty())
     check_at_ms_.reset();
   else if (!check_at_ms_)
     check_at_ms_ = transport_->now_ms() + check_interval_ms;

@@ -16,10 +16,15 @@
 // Two kinds of repeat cost none of the retries: a straggler is sent again once, in its place (stragglers.h),
 // and a write that is throttled while others succeed tries on for the store's timeout (write_window.h).
 //
+// On a thin link (uplink.h), writes take turns: a call stays queued while its WriteLine has no place. When
+// the link turns out to be thin, the surplus writes that have barely begun go back into the queue.
+//
 // One thread: the store's.
 #pragma once
 
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <random>
 #include <set>
@@ -29,6 +34,7 @@
 #include "daemon/base/turns.h"
 #include "daemon/claims/remote/dialect.h"
 #include "daemon/claims/remote/stragglers.h"
+#include "daemon/claims/remote/uplink.h"
 #include "daemon/claims/remote/write_window.h"
 #include "daemon/metrics/store_meter.h"
 
@@ -79,6 +85,7 @@ class RemoteCall {
   std::function<void(const RemoteAnswer& answer)> on_failed_repeat;
   // Gets the last attempt's answer. The call is over when it runs.
   std::function<void(RemoteAnswer answer)> done;
+  bool is_part = false;             // of a multipart upload
   bool once = false;                // no second attempt, nor a wait for a second one at credentials
   bool asks_in_doubt = false;       // an answer in doubt ends the call: who made it looks further
   bool races_repeat = false;        // a straggler that was sent whole runs on, and its success counts
@@ -98,7 +105,11 @@ class RemoteCall {
     return request.body ? Stragglers::Direction::write : Stragglers::Direction::read;
   }
 
+  uint64_t body_bytes() const { return request.body ? request.body->size_bytes() : 0; }
+  bool has_barely_begun() const { return delivered_bytes_ <= body_bytes() / 10; }
+
   State state_ = State::fresh;
+  uint64_t serial_ = 0;  // in the order of the starts
   std::unique_ptr<RequestAttempt> transfer_;
   std::unique_ptr<RequestAttempt> straggler_;  // only with races_repeat, beside all later attempts
   uint32_t attempt_ = 0;                       // without the free ones
@@ -106,6 +117,7 @@ class RemoteCall {
   uint64_t sent_at_ms_ = 0, first_throttled_at_ms_ = 0;
   uint64_t sent_at_awake_ms_ = 0;   // by RemoteClient::awake_ms()
   uint64_t repeated_after_ms_ = 0;  // its age at its early repeat; 0: it has had none
+  uint64_t delivered_bytes_ = 0, delivered_at_awake_ms_ = 0;  // of the latest attempt's body
   uint64_t queued_at_ms_ = 0, due_at_ms_ = 0;
   std::optional<uint64_t> first_failure_ms_;  // only with on_outage
   std::shared_ptr<const Signer> signed_with_;
@@ -143,10 +155,21 @@ class RemoteClient {
   void finish(uint64_t patience_ms, std::function<void()> quiet);
 
  private:
+  // A session's writes of one kind. The kinds do not wait for each other, so a small payload passes a large
+  // one.
+  enum class WriteKind : uint8_t { small, large, part };
+  using WriteLine = std::pair<const void*, WriteKind>;
+  using Senders = std::map<WriteLine, size_t>;
+
   static void drop_callbacks(RemoteCall& call);
   void queue(const std::shared_ptr<RemoteCall>& call);
   void requeue(const std::shared_ptr<RemoteCall>& call);
   void pump();
+  Senders senders() const;
+  bool needs_link(const RemoteCall& call) const;
+  bool takes_place_on_link(const RemoteCall& call, Senders& senders) const;
+  void check_progress();
+  void requeue_surplus_writes();
   bool end_waits_for_credentials();
   void run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
   void send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
@@ -172,6 +195,9 @@ class RemoteClient {
   std::minstd_rand random_;
   std::set<std::shared_ptr<RemoteCall>> calls_;
   Turns<std::shared_ptr<RemoteCall>> turns_;
+  std::deque<std::shared_ptr<RemoteCall>> waiting_for_link_;  // queued, but not in turns_
+  uint64_t started_calls_ = 0;
+  Uplink uplink_;
   Stragglers stragglers_;
   WriteWindow write_window_;
   RepeatWatcher on_repeat_ = [](RepeatCause, const std::string&) {};

@@ -359,6 +359,7 @@ void RemoteUpload::send_part(size_t part) {
   etags_.resize(plan_.count);
   parts_running_++;
   const auto made = put_call(core_->dialect->put_part(key_, upload_id_, part, checksums_[part].md5), part);
+  made->is_part = true;
   if (core_->has_opaque_etags) made->payload_bytes.reset();
   made->races_repeat = parts_stored_ != 0;  // a stored part shows whether all attempts get the same ETag
   // The first part whose ETag is not its MD5 is sent once more. Such parts may be right all the same

@@ -142,6 +142,22 @@ void RemoteTransfer::ended(CURLcode code) {
   done(std::move(answer_));
 }
 
+// The queue also holds the request's head and the bytes that TLS adds, so the count lags a little until the
+// end.
+BodyProgress RemoteTransfer::check_progress() {
+  if (!running_ || !request_.body || progress_.delivered_bytes == request_.body->size_bytes())
+    return progress_;
+  curl_off_t written = 0;
+  loop_.curl().easy_getinfo(easy_, CURLINFO_SIZE_UPLOAD_T, &written);
+  const uint64_t written_bytes = std::min(static_cast<uint64_t>(written), sent_bytes_);
+  progress_.queue = loop_.send_queue(*this);
+  if (written_bytes > progress_.delivered_bytes + progress_.queue.unacknowledged_bytes) {
+    progress_.delivered_bytes = written_bytes - progress_.queue.unacknowledged_bytes;
+    moved_at_ms_ = loop_.now_ms();
+  }
+  return progress_;
+}
+
 bool RemoteTransfer::is_stalled() const {
   if (!running_) return false;
   const uint64_t now = loop_.now_ms();
@@ -150,7 +166,7 @@ bool RemoteTransfer::is_stalled() const {
   // there.
   if (answer_.sent_all && request_.method == "POST") return false;
   if (!answer_.body.empty()) return now - body_began_at_ms_ > timeout_ms_;
-  if (answer_.sent_all && !request_.sink) return false;
+  if (answer_.sent_all && !request_.sink && progress_.queue.unacknowledged_bytes == 0) return false;
   const uint64_t moved_kib = (sent_bytes_ + received_bytes_) / 1024;
   return now - began_at_ms_ > timeout_ms_ + moved_kib * 1000;
 }
@@ -188,6 +204,7 @@ int RemoteTransfer::on_lookup(void*, void*, void* self) {
 int RemoteTransfer::on_seek(void* self, curl_off_t offset, int origin) {
   if (origin != SEEK_SET) return CURL_SEEKFUNC_FAIL;
   static_cast<RemoteTransfer*>(self)->sent_bytes_ = static_cast<uint64_t>(offset);
+  static_cast<RemoteTransfer*>(self)->progress_ = {};
   return CURL_SEEKFUNC_OK;
 }
 

@@ -63,11 +63,19 @@ class Signer {
   virtual std::string url_of(const RemoteRequest& request) const { return request.url; }
 };
 
+// How far a request's body has come.
+struct BodyProgress {
+  uint64_t delivered_bytes = 0;  // the other side has acknowledged these
+  SendQueue queue = {};
+};
+
 // An attempt under way, as RemoteClient sees it. Destroying it ends it silently.
 class RequestAttempt {
  public:
   virtual ~RequestAttempt() = default;
   virtual bool has_sent_all() const = 0;
+  // Asks the kernel. A delivery that this call finds counts as movement for is_stalled().
+  virtual BodyProgress check_progress() = 0;
   virtual bool is_stalled() const = 0;
   virtual void end_as_stalled() = 0;
 };
@@ -87,6 +95,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
   void ended(CURLcode code) override;
 
   bool has_sent_all() const override { return answer_.sent_all; }
+  BodyProgress check_progress() override;
   // Whether it stands still: nothing moved for the store's timeout although the other side could have; or the
   // answer's body takes longer than that; or a payload moves too slowly. An attempt may take the timeout and
   // one second for each KiB moved.
@@ -111,6 +120,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
   char error_[CURL_ERROR_SIZE] = {};
   RemoteAnswer answer_;
   uint64_t sent_bytes_ = 0, received_bytes_ = 0;
+  BodyProgress progress_;  // at the last check
   uint64_t moved_at_ms_;
   const uint64_t began_at_ms_;
   uint64_t body_began_at_ms_ = 0;  // answer_.body

@@ -37,7 +37,8 @@ class Network : public RemoteTransport {
     Sent(Network& owner, const RemoteRequest& sent, int token_serial, std::function<void(RemoteAnswer)> then)
         : network(owner), request(sent), token(token_serial), done(std::move(then)) {}
     ~Sent() override { std::erase(network.running, this); }
-    bool has_sent_all() const override { return true; }
+    bool has_sent_all() const override { return sent_all; }
+    BodyProgress check_progress() override { return progress; }
     bool is_stalled() const override { return stalled; }
     void end_as_stalled() override {
       RemoteAnswer nothing;
@@ -51,7 +52,8 @@ class Network : public RemoteTransport {
     const RemoteRequest& request;
     int token;
     std::function<void(RemoteAnswer)> done;
-    bool stalled = false;
+    BodyProgress progress;
+    bool sent_all = true, stalled = false;
   };
 
   uint64_t now_ms() override { return now_ms_; }

@@ -1,0 +1,135 @@
+// Writes on a thin link, without sockets and without a real clock.
+#include "test/support/catch.h"
+#include "test/unit/daemon/claims/remote/fake_service.h"
+
+using namespace bellhop;
+
+namespace {
+
+struct SizedBody : RequestBody {
+  explicit SizedBody(uint64_t size) : bytes(size) {}
+  uint64_t size_bytes() const override { return bytes; }
+  Result<size_t> read(uint64_t, uint8_t*, size_t count) override { return count; }
+  uint64_t bytes;
+};
+
+// It has no retries, and has seen a fast store.
+struct LinkRig {
+  static constexpr uint64_t part_bytes = 5000000;
+  static constexpr uint32_t empty_round_trip_ms = 100;
+
+  LinkRig() {
+    for (int i = 0; i < 20; ++i) start(part_bytes);
+    while (!network->running.empty()) succeed();
+    network->pass(1000);
+    network->attempts = 0;
+  }
+  std::shared_ptr<RemoteCall> start(uint64_t bytes, const void* owner = nullptr) {
+    auto call = std::make_shared<RemoteCall>();
+    call->owner = owner;
+    call->work = Work::write;
+    call->is_part = bytes == part_bytes;
+    call->payload_bytes = bytes;
+    call->request.body = std::make_shared<SizedBody>(bytes);
+    call->done = [this](const RemoteAnswer& answer) { nacks += answer.ok() ? 0 : 1; };
+    client.start(call);
+    return call;
+  }
+  // Answers the oldest attempt.
+  void succeed() const {
+    RemoteAnswer answer;
+    answer.status = 200;
+    network->running.front()->answer(answer);
+  }
+  // The running attempts share the rate.
+  void carry(uint64_t ms, uint64_t bytes_per_ms, uint32_t queue_ms) const {
+    for (uint64_t passed_ms = 0; passed_ms < ms; passed_ms += 100) {
+      for (auto* attempt : network->running) {
+        attempt->sent_all = false;
+        attempt->progress.delivered_bytes += 100 * bytes_per_ms / network->running.size();
+        attempt->progress.queue = {1, (empty_round_trip_ms + queue_ms) * 1000, empty_round_trip_ms * 1000};
+      }
+      network->pass(100);
+    }
+  }
+  void start_parts(size_t count) {
+    for (size_t i = 0; i < count; ++i) parts.push_back(start(part_bytes));
+  }
+  // Six parts, of which one still runs.
+  void fill_link() {
+    start_parts(6);
+    carry(1200, 125, 200);
+    REQUIRE(network->running.size() == 1);
+  }
+
+  size_t nacks = 0;
+  std::unique_ptr<S3Dialect> dialect = fake::dialect();
+  fake::Network* network = new fake::Network;
+  RemoteClient client{
+      std::unique_ptr<RemoteTransport>(network), *dialect, std::make_shared<fake::Tokens>(), {}};
+  std::vector<std::shared_ptr<RemoteCall>> parts;
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(LinkRig, "parts take turns on a thin link, in their order and at no retry", "[remote]") {
+  fill_link();
+  client.cancel(parts[3]);
+  parts.erase(parts.begin() + 3);
+  for (const auto& part : parts) {
+    carry(39000, 125, 200);
+    REQUIRE(network->running.size() == 1);
+    CHECK(&network->running.front()->request == &part->request);
+    succeed();
+  }
+  CHECK(network->attempts == 10);
+  CHECK(nacks == 0);
+}
+
+TEST_CASE_METHOD(LinkRig, "parts run side by side unless the link is both slow and full", "[remote]") {
+  const auto [bytes_per_ms, queue_ms] = GENERATE(table<uint64_t, uint32_t>({{125, 40}, {1500, 200}}));
+  start_parts(6);
+  carry(10000, bytes_per_ms, queue_ms);
+  CHECK(network->running.size() == 6);
+}
+
+TEST_CASE_METHOD(LinkRig, "parts run side by side again once the link has room", "[remote]") {
+  const auto [ms, bytes_per_ms, queue_ms] =
+      GENERATE(table<uint64_t, uint64_t, uint32_t>({{1200, 3000, 200}, {8000, 125, 0}}));
+  fill_link();
+  carry(ms, bytes_per_ms, queue_ms);
+  CHECK(network->running.size() == 6);
+}
+
+TEST_CASE_METHOD(LinkRig, "other sessions and smaller payloads do not wait for a thin link's parts",
+                 "[remote]") {
+  fill_link();
+  start(part_bytes, this);
+  CHECK(network->running.size() == 2);
+  for (int i = 0; i < 2; ++i) start(1000000);
+  CHECK(network->running.size() == 3);
+  for (int i = 0; i < 6; ++i) start(100000);
+  CHECK(network->running.size() == 7);
+}
+
+TEST_CASE_METHOD(LinkRig, "writes do not time out one after the other when a thin link breaks", "[remote]") {
+  fill_link();
+  network->pass(10000);
+  network->running.front()->end_as_stalled();
+  CHECK(network->running.size() == 5);
+}
+
+TEST_CASE_METHOD(LinkRig, "a write that moves is repeated early only if it has barely begun", "[remote]") {
+  const auto [bytes_per_ms, attempts] = GENERATE(table<uint64_t, size_t>({{2, 2}, {600, 1}}));
+  start_parts(1);
+  carry(5000, bytes_per_ms, 0);
+  CHECK(network->attempts == attempts);
+}
+
+TEST_CASE_METHOD(LinkRig, "a write that has stopped is repeated early, unless the link is thin", "[remote]") {
+  const auto [queue_ms, attempts] = GENERATE(table<uint32_t, size_t>({{0, 2}, {200, 1}}));
+  start_parts(1);
+  carry(2000, 600, queue_ms);
+  network->pass(2000);
+  CHECK(network->attempts == attempts);
+}
