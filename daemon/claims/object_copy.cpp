@@ -58,7 +58,11 @@ ObjectCopy::ObjectCopy(StoreBackend& store, StoreBackend& target, const std::str
 // counts as progress.
 uint64_t ObjectCopy::progress() const {
   if (awaits_server_) return static_cast<uint64_t>((std::chrono::steady_clock::now() - began_at_).count());
-  return alive_->pieces + offset_;
+  return alive_->pieces + offset_ + (background_ != nullptr ? background_->stored_parts : 0);
+}
+
+void ObjectCopy::run_in_background(std::function<void(const std::string& reason)> on_outage) {
+  background_ = std::make_shared<BackgroundWatch>(BackgroundWatch{std::move(on_outage)});
 }
 
 void ObjectCopy::on_server_copy(const std::string& key) {
@@ -83,7 +87,7 @@ void ObjectCopy::on_fetched(FetchResult result) {
                 ? target_.begin(size_bytes, executor_)
                 : target_.begin(std::make_unique<PayloadEncoder>(size_bytes, size_bytes,
                                                                  proto::marks_of(proto::key_of_object(key_))),
-                                executor_);
+                                executor_, background_);
   read_next();
 }
 

@@ -131,8 +131,11 @@ std::unique_ptr<Upload> StoreBackend::begin_with(const Transforms* packs, uint64
 }
 
 std::unique_ptr<Upload> StoreBackend::begin(std::unique_ptr<PayloadEncoder> encoder,
-                                            std::shared_ptr<Executor> executor) {
-  return std::make_unique<UploadHandle>(make_upload(std::move(encoder), std::move(executor)), meter_);
+                                            std::shared_ptr<Executor> executor,
+                                            std::shared_ptr<BackgroundWatch> background) {
+  auto upload = make_upload(std::move(encoder), std::move(executor));
+  upload->run_in_background(std::move(background));
+  return std::make_unique<UploadHandle>(std::move(upload), meter_);
 }
 
 std::unique_ptr<Copy> StoreBackend::copy(const std::string& key, const Expected& expected, ClaimStore& target,

@@ -27,6 +27,15 @@ struct PendingUndo {
   }
 };
 
+// Who watches an upload that no client waits for. Such a multipart upload sends one part at a time until its
+// link has proved wide. Once it has a stored part, it repeats each request through an outage of up to an
+// hour. The session's thread.
+struct BackgroundWatch {
+  // Gets each failure that would have ended another upload.
+  std::function<void(const std::string& reason)> on_outage;
+  uint64_t stored_parts = 0;
+};
+
 // A driver's side of an Upload. It is shared, because its work on the store's threads outlives the session's
 // interest.
 class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
@@ -43,6 +52,7 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void finish(Done done) = 0;
   virtual void drop() { dropped_ = true; }
   virtual void outlast_outages() {}
+  void run_in_background(std::shared_ptr<BackgroundWatch> watch) { background_ = std::move(watch); }
   virtual void keep_for_lending() { lends_ = true; }
   virtual void lend(const Upload::Lent& lent) { lent({}); }
   virtual uint32_t failed_attempts() const { return 0; }
@@ -58,7 +68,8 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   const std::unique_ptr<PayloadEncoder> encoder_;
   const std::shared_ptr<Executor> executor_;
   std::atomic<bool> dropped_ = false;
-  bool lends_ = false;  // set before the store's threads see the upload
+  std::shared_ptr<BackgroundWatch> background_;  // null, or set before the store's threads see the upload
+  bool lends_ = false;                           // set before the store's threads see the upload
   // For the payloads of such uploads that a disk has refused.
   static inline Quota rescue_memory{uint64_t{32} << 20};
 };
@@ -74,7 +85,8 @@ class StoreBackend : public ClaimStore {
                                      std::shared_ptr<Executor> executor) final;
   // These two move an object's bytes as they are stored, by its name, which must be a redeemable key's.
   void fetch_stored(FetchRequest request) { fetch_verified(std::move(request)); }
-  std::unique_ptr<Upload> begin(std::unique_ptr<PayloadEncoder> encoder, std::shared_ptr<Executor> executor);
+  std::unique_ptr<Upload> begin(std::unique_ptr<PayloadEncoder> encoder, std::shared_ptr<Executor> executor,
+                                std::shared_ptr<BackgroundWatch> background = nullptr);
   std::unique_ptr<Copy> copy(const std::string& key, const Expected& expected, ClaimStore& target,
                              std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done) final;
 

@@ -218,7 +218,8 @@ bool RemoteClient::end_waits_for_credentials() {
   for (const auto& call : calls_) {
     if (call->state_ != RemoteCall::State::queued) continue;
     const bool waits = credentials_->is_coming() || (patience_.outlasts_failed_source && !call->once);
-    if (waits && call->on_outage && now_ms < since_ms + patience_.outage_ms) continue;
+    if (waits && call->on_outage && now_ms < since_ms + std::max(patience_.outage_ms, call->own_outage_ms))
+      continue;
     if (!waits || now_ms >= std::max(since_ms, call->queued_at_ms_) + patience_.timeout_ms)
       overdue.push_back(call);
   }
@@ -349,11 +350,12 @@ bool RemoteClient::waits_out_outage(RemoteCall& call, const RemoteAnswer& answer
   if (!call.on_outage || answer.status == not_implemented || answer.status == insufficient_storage)
     return false;
   const uint64_t now_ms = transport_->now_ms();
+  // The successes of others must not keep a call going that always fails.
+  if (!call.first_failure_ms_) call.first_failure_ms_ = now_ms;
+  if (call.own_outage_ms != 0) return now_ms < *call.first_failure_ms_ + call.own_outage_ms;
   // While nothing was written, the store may have come back and gone again.
   if (!outage_since_ms_ || now_ms > last_failure_ms_ + patience_.outage_ms) outage_since_ms_ = now_ms;
   last_failure_ms_ = now_ms;
-  // The successes of others must not keep a call going that always fails.
-  if (!call.first_failure_ms_) call.first_failure_ms_ = now_ms;
   return now_ms < std::min(*outage_since_ms_, *call.first_failure_ms_) + patience_.outage_ms;
 }
 

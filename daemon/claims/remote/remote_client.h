@@ -81,6 +81,9 @@ class RemoteCall {
   std::function<bool(const RemoteAnswer& answer)> is_transient_too;
   // If set, the call waits out an outage. Gets each failure that would have ended another call.
   std::function<void(const RemoteAnswer& answer)> on_outage;
+  // With on_outage: the call has this long from its first failure, and no share in the store's time. 0: it
+  // has not.
+  uint64_t own_outage_ms = 0;
   // With races_repeat: gets the last repeat's failure, after which the call waits for its straggler.
   std::function<void(const RemoteAnswer& answer)> on_failed_repeat;
   // Gets the last attempt's answer. The call is over when it runs.
@@ -143,6 +146,10 @@ class RemoteClient {
   uint32_t retries() const { return patience_.retries; }
   // How many calls of one line are queued, running or waiting.
   size_t calls_of(const void* owner, Work work) const;
+
+  // Before parts that nobody waits for. Several at once would overload a thin link for the second that it
+  // takes to find that out.
+  void presume_thin_link() { uplink_.presume_thin(transport_->now_ms()); }
 
   void start(const std::shared_ptr<RemoteCall>& call);
   // Ends the call. None of its callbacks is called any more.

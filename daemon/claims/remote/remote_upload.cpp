@@ -11,6 +11,9 @@
 namespace bellhop {
 
 namespace {
+// Far below the day after which sweeps and lifecycle rules abort an unfinished upload.
+constexpr uint64_t background_outage_ms = uint64_t{3600} * 1000;
+
 std::string with_upload(const std::string& key, const std::string& id) {
   return fmt::format("{} (multipart upload {})", key, id);
 }
@@ -165,6 +168,15 @@ std::shared_ptr<RemoteCall> RemoteUpload::put_call(RemoteRequest request, size_t
   return call;
 }
 
+// The call's `done` keeps the upload alive.
+void RemoteUpload::protect_stored_parts(RemoteCall& call) {
+  if (background_ == nullptr || parts_stored_ == 0) return;
+  call.own_outage_ms = background_outage_ms;
+  call.on_outage = [this, method = call.request.method](const RemoteAnswer& answer) {
+    notify([watch = background_, reason = core_->problem(answer, method)] { watch->on_outage(reason); });
+  };
+}
+
 void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
                          std::function<void(RemoteUpload&, const RemoteAnswer&)> done) {
   call->owner = executor_.get();
@@ -178,6 +190,7 @@ void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
                    {{"store", core->name}, {"reason", core->problem(answer, method)}});
     };
   }
+  protect_stored_parts(*call);
   call->done = [self = shared(), raw = call.get(), done = std::move(done)](const RemoteAnswer& answer) {
     std::erase_if(self->calls_, [raw](const auto& each) { return each.get() == raw; });
     done(*self, answer);
@@ -320,6 +333,7 @@ void RemoteUpload::settle(Result<Claim> result) {
 }
 
 void RemoteUpload::begin_parts() {
+  if (background_ != nullptr) core_->client->presume_thin_link();
   auto request = core_->dialect->begin_parts(key_);
   takes_parts_ = !request;
   if (takes_parts_) return;
@@ -389,7 +403,11 @@ void RemoteUpload::sent_part(size_t part, const RemoteAnswer& answer) {
     for (const auto& call : calls_) call->payload_bytes.reset();
   }
   parts_stored_++;
-  for (const auto& call : calls_) call->races_repeat = true;
+  for (const auto& call : calls_) {
+    call->races_repeat = true;
+    protect_stored_parts(*call);
+  }
+  if (background_ != nullptr) notify([watch = background_] { watch->stored_parts++; });
   const uint64_t bytes = plan_.end_of(part) - plan_.offset_of(part);
   acknowledged_bytes_ += bytes;
   if (buffer_ && !lends_) buffer_->drop(plan_.offset_of(part), bytes);

@@ -101,6 +101,7 @@ class RemoteUpload : public BackendUpload {
     return std::static_pointer_cast<RemoteUpload>(shared_from_this());
   }
   std::shared_ptr<RemoteCall> put_call(RemoteRequest request, size_t part) const;
+  void protect_stored_parts(RemoteCall& call);
   // Starts one of calls_.
   void start(const std::shared_ptr<RemoteCall>& call,
              std::function<void(RemoteUpload&, const RemoteAnswer&)> done);

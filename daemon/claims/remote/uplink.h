@@ -28,6 +28,8 @@ class Uplink {
   // Call it regularly while requests run.
   void judge(uint64_t now_ms);
   void forget() { *this = {}; }
+  // Takes the link for thin until the rules say otherwise, unless they have last found it wide.
+  void presume_thin(uint64_t now_ms);
 
   bool is_thin(uint64_t now_ms) const { return now_ms < thin_until_ms_; }
   // Whether anything was delivered in the last second.
@@ -41,11 +43,14 @@ class Uplink {
     uint64_t round_trips = 0, round_trips_us = 0;  // their count and their sum
   };
 
+  void note_wide();
+
   std::optional<Period> period_;
   // Of all connections, because one that opens on a full link never sees the link without its queue.
   uint32_t round_trip_us_min_ = UINT32_MAX;
   uint64_t thin_until_ms_ = 0, moving_until_ms_ = 0;
   size_t places_ = 1, calm_periods_ = 0;
+  bool was_wide_ = false;
 };
 
 }  // namespace bellhop

@@ -112,6 +112,17 @@ TEST_CASE_METHOD(LinkRig, "other sessions and smaller payloads do not wait for a
   CHECK(network->running.size() == 7);
 }
 
+TEST_CASE_METHOD(LinkRig, "a link is presumed thin only until it has been found wide", "[remote]") {
+  client.presume_thin_link();
+  start_parts(3);
+  CHECK(network->running.size() == 1);
+  carry(700, 3000, 0);
+  CHECK(network->running.size() == 3);
+  client.presume_thin_link();
+  start_parts(3);
+  CHECK(network->running.size() == 6);
+}
+
 TEST_CASE_METHOD(LinkRig, "writes do not time out one after the other when a thin link breaks", "[remote]") {
   fill_link();
   network->pass(10000);

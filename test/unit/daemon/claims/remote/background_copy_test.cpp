@@ -1,0 +1,76 @@
+// A copy into a bucket whose link breaks.
+#include "daemon/claims/digest.h"
+#include "daemon/claims/memory/memory_store.h"
+#include "daemon/claims/object_copy.h"
+#include "daemon/claims/remote/remote_store.h"
+#include "test/unit/daemon/claims/remote/fake_service.h"
+#include "test/unit/daemon/claims/store_fixture.h"
+
+using namespace bellhop;
+
+namespace {
+
+// Its link breaks for a while, once it has a given number of parts. Runs on the store's thread.
+struct BrokenBucket {
+  RemoteAnswer serve(const RemoteRequest& request, uint64_t now_ms) {
+    RemoteAnswer answer;
+    if (request.method == "PUT" && stored_parts == parts_before_break && now_ms < break_ms) {
+      answer.code = CURLE_COULDNT_CONNECT;
+      return answer;
+    }
+    answer.status = 200;
+    if (request.method == "PUT") {
+      Buffer body(request.body->size_bytes());
+      if (request.body->read(0, body.data(), body.size())) answer.etag = bellhop::to_hex(md5_of(body));
+      stored_parts++;
+    } else if (request.method == "DELETE") {
+      answer.status = 204;
+    } else {
+      answer.body =
+          request.url.ends_with("?uploads=") ? "<UploadId>7</UploadId>" : "<CompleteMultipartUploadResult/>";
+    }
+    return answer;
+  }
+  size_t parts_before_break;
+  uint64_t break_ms;
+  std::atomic<size_t> stored_parts = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a background copy keeps its stored parts through a break of up to an hour", "[remote]") {
+  const auto [in_background, parts_before_break, break_minutes, outlasts] =
+      GENERATE(table<bool, size_t, uint64_t, bool>(
+          {{true, 1, 50, true}, {true, 1, 70, false}, {true, 0, 5, false}, {false, 1, 5, false}}));
+  BrokenBucket bucket{parts_before_break, break_minutes * 60000};
+  const std::shared_ptr<RemoteCore> core(new RemoteCore{"archive", fake::dialect()});
+  core->loop = std::move(CurlLoop::open().value());
+  auto owned = std::make_unique<fake::Network>();
+  fake::Network& network = *owned;
+  network.on_send = [&bucket, &network, loop = core->loop.get()] {
+    loop->post([&bucket, &network] {
+      if (network.running.empty()) return;
+      const RemoteAnswer answer = bucket.serve(network.running.front()->request, network.now_ms());
+      network.running.front()->answer(answer);
+      while (network.running.empty() && network.alarm_at_ms) network.ring();
+    });
+  };
+  core->client = std::make_unique<RemoteClient>(std::move(owned), *core->dialect,
+                                                std::make_shared<fake::Tokens>(), Patience{.retries = 2});
+  RemoteStore target(core, proto::KeyRule::issued);
+  MemoryStore source("local");
+  const Claim claim = put_payload(source, Buffer(size_t{9} << 20, 'a')).value();
+
+  const auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
+  std::optional<CopyResult> result;
+  std::string outage;
+  ObjectCopy copy(source, target, claim.key, {claim.size_bytes, claim.xxh128}, executor,
+                  [&result](CopyResult made) { result = std::move(made); });
+  if (in_background) copy.run_in_background([&outage](const std::string& reason) { outage = reason; });
+  executor->run_until([&result] { return result.has_value(); });
+
+  CHECK(result->key.empty() != outlasts);
+  CHECK(bucket.stored_parts == (outlasts ? 2 : parts_before_break));
+  CHECK(outage.empty() != (in_background && parts_before_break != 0));
+}
