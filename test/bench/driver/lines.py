@@ -39,6 +39,7 @@ from .slow_s3 import SlowS3
 from .spool import backlog, p10
 from .spooled_messages import s1, s2
 from .spooled_payloads import s3, s6
+from .thin import s4
 from .traces import q5
 from .whole_way import e1
 
@@ -356,6 +357,6 @@ LINES = {"A1": a1, "A2": a2, "A3": a3, "D1": d1, "C7": c7, "C8": c8, "C9": c9, "
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5, "O1": o1,
          "C11": c11, "L1": l1, "memory": memory, "single": single,
-         "G1": g1, "H1": h1, "I": lambda bench: instructions(bench, SLIP)}
+         "S4": s4, "G1": g1, "H1": h1, "I": lambda bench: instructions(bench, SLIP)}
 ON_RABBITMQ_4 = {"A1", "A2", "A3", "E1", "G1", "I", "N1"}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")
