@@ -1,6 +1,7 @@
 #include "daemon/httpio/curl_loop.h"
 
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -24,6 +25,12 @@ constexpr auto multi_quick_exit = static_cast<CURLMoption>(21);
 #if LIBCURL_VERSION_NUM >= 0x081400
 static_assert(multi_quick_exit == CURLMOPT_QUICK_EXIT);
 #endif
+
+// 0: it is no open socket.
+ino_t socket_inode(int fd) {
+  struct stat status {};
+  return ::fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
+}
 }  // namespace
 
 Result<std::unique_ptr<CurlLoop>> CurlLoop::open(const char* user) {
@@ -119,8 +126,8 @@ void CurlLoop::remove(CurlTransfer& transfer) {
 
 // CURLINFO_ACTIVESOCKET knows the socket only after the transfer has ended.
 std::optional<curl_socket_t> CurlLoop::socket_of(const CurlTransfer& transfer) const {
-  for (const auto& [fd, user] : users_) {
-    if (user == transfer.easy()) return fd;
+  for (const auto& [fd, connection] : connections_) {
+    if (connection.user == transfer.easy() && connection.inode == socket_inode(fd)) return fd;
   }
   return {};
 }
@@ -136,8 +143,8 @@ void CurlLoop::shorten_name_cache() {
 
 // libcurl 7.88 cannot be told to empty its pool. But it checks a connection before reusing it.
 void CurlLoop::drop_idle_connections() {
-  for (const auto& [fd, user] : users_) {
-    if (user == nullptr) ::shutdown(fd, SHUT_RDWR);
+  for (const auto& [fd, connection] : connections_) {
+    if (connection.user == nullptr && connection.inode == socket_inode(fd)) ::shutdown(fd, SHUT_RDWR);
   }
 }
 
@@ -151,19 +158,20 @@ bool CurlLoop::admit_lookup() {
 
 int CurlLoop::on_open(void* self, curl_socket_t fd, curlsocktype) {
   static_cast<CurlLoop*>(self)->lookups_since_connect_ = 0;
-  static_cast<CurlLoop*>(self)->users_[fd] = nullptr;
+  static_cast<CurlLoop*>(self)->connections_[fd] = {socket_inode(fd)};
   return CURL_SOCKOPT_OK;
 }
 
 int CurlLoop::on_close(void* self, curl_socket_t fd) {
-  static_cast<CurlLoop*>(self)->users_.erase(fd);
+  static_cast<CurlLoop*>(self)->connections_.erase(fd);
   return ::close(fd);
 }
 
 int CurlLoop::on_socket(CURL* easy, curl_socket_t fd, int what, void* self, void* socket) {
   auto* const owner = static_cast<CurlLoop*>(self);
   auto* poll = static_cast<Poll*>(socket);  // libcurl keeps it for the socket
-  if (owner->users_.contains(fd)) owner->users_[fd] = what == CURL_POLL_REMOVE ? nullptr : easy;
+  if (owner->connections_.contains(fd))
+    owner->connections_[fd].user = what == CURL_POLL_REMOVE ? nullptr : easy;
   if (what == CURL_POLL_REMOVE) {
     delete poll;
     return 0;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <pthread.h>
+#include <sys/types.h>
 #include <uv.h>
 
 #include <deque>
@@ -69,6 +70,13 @@ class CurlLoop {
   }
 
  private:
+  // libcurl 7.88 closes a socket that has not connected without calling on_close. Its descriptor may then
+  // belong to anything in the process, which the inode shows.
+  struct Connection {
+    ino_t inode = 0;
+    const CURL* user = nullptr;  // null while it is idle
+  };
+
   explicit CurlLoop(const CurlLibrary& curl) : curl_(curl) {}
   static void* thread_main(void* self);
   static int on_socket(CURL* easy, curl_socket_t fd, int what, void* self, void* socket);
@@ -84,7 +92,7 @@ class CurlLoop {
   uv_loop_t loop_{};
   Timer timer_;
   CURLM* multi_ = nullptr;
-  std::map<curl_socket_t, const CURL*> users_;  // of each connection; null while it is idle
+  std::map<curl_socket_t, Connection> connections_;
   std::string extra_bundle_;
   std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;
