@@ -55,7 +55,9 @@ class UploadHandle : public Upload {
     upload_->finish([meter = meter_, upload = upload_.get(), begin = Clock::now(),
                      done = std::move(done)](Result<Claim> claim) {
       if (meter != nullptr && claim) meter->uploaded(claim.value().size_bytes, ms_since(begin));
-      if (meter != nullptr && !claim) {
+      if (meter != nullptr && !claim && upload->is_in_background()) {
+        if (!upload->lacked_scratch()) meter->background_upload_failed(ms_since(begin), claim.error());
+      } else if (meter != nullptr && !claim) {
         if (upload->lacked_scratch())
           meter->upload_lacked_scratch();
         else

@@ -53,6 +53,7 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void drop() { dropped_ = true; }
   virtual void outlast_outages() {}
   void run_in_background(std::shared_ptr<BackgroundWatch> watch) { background_ = std::move(watch); }
+  bool is_in_background() const { return background_ != nullptr; }
   virtual void keep_for_lending() { lends_ = true; }
   virtual void lend(const Upload::Lent& lent) { lent({}); }
   virtual uint32_t failed_attempts() const { return 0; }

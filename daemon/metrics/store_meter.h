@@ -58,6 +58,11 @@ class StoreMeter {
     health_.note_failed_upload(reason, StoreHealth::Clock::now());
     note(StoreOperation::upload, ms, false, reason);
   }
+  // The spool repeats such an upload, and no publish fails. So it only shows whether the store works.
+  void background_upload_failed(uint64_t ms, std::string_view reason) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    note(StoreOperation::upload, ms, false, reason);
+  }
   // Such a failure says nothing about the store.
   void upload_lacked_scratch() {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -105,6 +105,8 @@ void RouteUploads::start(uint64_t id, Job& job, std::unique_ptr<Transfer> transf
       shared_.local, dynamic_cast<StoreBackend&>(*transfer->target), job.payload.key,
       Expected{std::nullopt, job.payload.xxh128}, shared_.executor,
       [this, id](CopyResult result) { on_copied(id, std::move(result)); });
+  transfer->copy->run_in_background(
+      [this, store = job.payload.store](const std::string& reason) { note_failure(store, reason); });
   ++starts_;
   job.transfer = std::move(transfer);
 }
