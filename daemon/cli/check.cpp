@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <type_traits>
 
+#include "config/always_spooled.h"
 #include "config/host_port.h"
 #include "config/inline_fallback.h"
 #include "config/load.h"
@@ -28,6 +29,7 @@
 #include "daemon/cli/report.h"
 #include "daemon/cli/topology.h"
 #include "daemon/log/log.h"
+#include "daemon/spool/spool_disk.h"
 #include "daemon/topology/cost.h"
 #include "proto/text.h"
 
@@ -216,10 +218,21 @@ void print_routes(const config::Config& config, Report& report) {
                                "publishes that name it)"
                              : ""));
     report.line("  " + describe_target(config, route));
-    print_claim_check(config, route.claim_check, report);
+    const bool is_always_spooled = config::is_always_spooled(config, route.durability);
+    if (is_always_spooled) {
+      report.line("  " + describe(route.claim_check));
+    } else {
+      print_claim_check(config, route.claim_check, report);
+    }
     report.line("  " + describe(route.stamp));
-    if (route.durability == config::Durability::spool)
+    if (is_always_spooled) {
+      report.line(
+          "  a confirm means only that the publish is on this host's disk; bellhop uploads and forwards it "
+          "later");
+      report.line("  the broker's returns and nacks do not reach the publisher");
+    } else if (route.durability == config::Durability::spool) {
       report.line("  while the broker is away, a publish is confirmed when it is on this host's disk");
+    }
     if (!route.headers.empty())
       report.line("  adds these headers if they are absent: " +
                   joined(route.headers, ", ", [](const auto& header) { return quoted(header.first); }));
@@ -393,14 +406,17 @@ void print_itineraries(const config::Config& config, Report& report) {
 void print_spool(const config::Spool& spool, Report& report) {
   report.section("spool");
   report.line("publishes of routes with durability: spool wait in " + quoted(spool.path) +
-              " while the broker is away");
+              (spool.is_always ? " always, even while the broker is up" : " while the broker is away"));
   report.line("it holds up to " + exact_size_text(spool.max_bytes) +
               ", then publishes are nacked; a message older than " + show_time(spool.max_age_ms) +
               " is set aside instead of sent");
+  if (spool.is_always)
+    report.line("large payloads wait there for their upload, and may fill it to " +
+                std::to_string(spool_payloads_percent) + " %");
   report.line("messages are forwarded " +
               (spool.drain_rate == 0 ? "as fast as the broker confirms"
                                      : "at " + std::to_string(spool.drain_rate) + " messages a second") +
-              ", in order within each virtual host");
+              (spool.is_always ? ", in order within each route" : ", in order within each virtual host"));
 }
 
 void print_http(const config::Http& http, Report& report) {
@@ -485,9 +501,10 @@ void print_notes(const config::Loaded& loaded, DriverTable drivers, Report& repo
   const config::Config& config = loaded.config;
   report.section("notes");
   for (const std::string& note : config::listeners_on_brokers_address(config)) report.line(note);
-  for (const auto& notes : {login_flaw_notes(config.broker), default_advance_notes(config),
-                            unused_fallback_notes(config), bucket_in_endpoint_notes(config, drivers),
-                            default_threshold_notes(config, loaded.origins), readable_result_notes(config)}) {
+  for (const auto& notes :
+       {login_flaw_notes(config.broker), default_advance_notes(config), unused_fallback_notes(config),
+        bucket_in_endpoint_notes(config, drivers), default_threshold_notes(config, loaded.origins),
+        readable_result_notes(config), mandatory_notes(config)}) {
     for (const ConfigNote& note : notes) {
       report.line(note.text);
       report.line("  " + note.fix);

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "config/always_spooled.h"
 #include "config/inline_fallback.h"
 #include "config/login_flaws.h"
 #include "config/units.h"
@@ -50,20 +51,20 @@ std::string where_results_are_readable(const config::Config& config, const confi
   return "to store '" + results.store + "' or through the broker";
 }
 
-// The stores of the rules that have the default threshold only because the file writes none.
+// The stores of the rules that have the default threshold only because the file writes none. A
+// publisher of a route that always spools waits for no upload.
 std::set<std::string> stores_at_default_threshold(const config::Config& config,
                                                   const config::Origins& origins) {
   std::set<std::string> stores;
   if (!origins.of({"claim_check", "threshold"}).empty()) return stores;
-  bool are_all_matched = false;
   for (size_t at = 0; at < config.routes.size(); ++at) {
     const config::Route& route = config.routes[at];
+    if (config::is_always_spooled(config, route.durability)) continue;
     if (route.claim_check.offloads() && origins.of({"routes", at, "claim_check", "threshold"}).empty())
       stores.insert(route.claim_check.store);
-    if (!route.match_exchange && !route.match_routing_key && route.match_headers.empty())
-      are_all_matched = true;
   }
-  if (config.claim_check.offloads() && !are_all_matched) stores.insert(config.claim_check.store);
+  if (config.claim_check.offloads() && !config::routes_match_everything(config))
+    stores.insert(config.claim_check.store);
   return stores;
 }
 
@@ -111,7 +112,9 @@ std::vector<ConfigNote> unused_fallback_notes(const config::Config& config) {
       causes.emplace(rule.store, why);
   };
   add_cause(config.claim_check);
-  for (const config::Route& route : config.routes) add_cause(route.claim_check);
+  for (const config::Route& route : config.routes) {
+    if (!config::is_always_spooled(config, route.durability)) add_cause(route.claim_check);
+  }
   std::vector<ConfigNote> notes;
   notes.reserve(causes.size());
   for (const auto& [store, why] : causes)
@@ -161,6 +164,16 @@ std::vector<ConfigNote> default_threshold_notes(const config::Config& config,
              store.encrypt.recipients.empty() ? "" : ". Bodies below the threshold are not encrypted")});
   }
   return notes;
+}
+
+std::vector<ConfigNote> mandatory_notes(const config::Config& config) {
+  if (!config.always_spools() || !config.has_spooling_route()) return {};
+  return {
+      {"with `spool.when: always`, an unroutable `mandatory` message is not returned. It stays on this "
+       "host's "
+       "disk, and is set aside after five minutes. aio-pika, Rascal and bellhop's HTTP set that flag by "
+       "default",
+       "bind a queue before you publish, or turn `mandatory` off for messages that may have no queue"}};
 }
 
 std::vector<ConfigNote> readable_result_notes(const config::Config& config) {

@@ -28,10 +28,13 @@ std::vector<ConfigNote> default_advance_notes(const config::Config& config);
 std::vector<ConfigNote> unused_fallback_notes(const config::Config& config);
 // One note for each store whose endpoint seems to name its bucket.
 std::vector<ConfigNote> bucket_in_endpoint_notes(const config::Config& config, DriverTable drivers);
-// One note for each bucket that gets bodies by a rule for which the file writes no threshold.
+// One note for each bucket that gets bodies by a rule for which the file writes no threshold,
+// unless it gets them only in the background.
 std::vector<ConfigNote> default_threshold_notes(const config::Config& config, const config::Origins& origins);
 // One note for each pipeline that may start with an encrypted payload, and whose workers' results are
 // readable.
 std::vector<ConfigNote> readable_result_notes(const config::Config& config);
+// One note if routes always spool, so that no unroutable message returns to its publisher.
+std::vector<ConfigNote> mandatory_notes(const config::Config& config);
 
 }  // namespace bellhop

@@ -113,18 +113,17 @@ DiskLane& DiskSpool::lane(const std::string& vhost) {
 }
 
 Result<QuotaShare> DiskSpool::reserve_payload(uint64_t bytes) {
-  constexpr uint64_t payloads_percent = 80, free_bytes_min = uint64_t{64} << 20;
   const auto refusal = [bytes](const std::string& why) {
     return Error{std::string(spool_is_full) + ": a payload of " + size_text(bytes) + " would " + why};
   };
   const uint64_t bytes_max = shared_.bytes.bytes_max(),
-                 payloads_bytes_max = bytes_max / 100 * payloads_percent;
+                 payloads_bytes_max = bytes_max / 100 * spool_payloads_percent;
   QuotaShare share(reserved_, std::min(bytes, bytes_max));
   const uint64_t reserved_bytes = reserved_.used_bytes();
   if (shared_.bytes.used_bytes() + reserved_bytes > payloads_bytes_max)
     return refusal("take it above 80 % of spool.max_bytes (" + size_text(bytes_max) + ")");
   if (const auto disk = read_spool_disk(folder_.path());
-      disk && disk->free_bytes < reserved_bytes + free_bytes_min)
+      disk && disk->free_bytes < reserved_bytes + spool_payloads_free_bytes_min)
     return refusal("leave less than 64 MiB free on the disk of " + folder_.path());
   return share;
 }

@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "config/always_spooled.h"
 #include "config/host_port.h"
 #include "config/own_address.h"
 #include "daemon/base/shell_word.h"
@@ -22,6 +23,7 @@
 #include "daemon/os/errno_text.h"
 #include "daemon/os/scratch_file.h"
 #include "daemon/os/socket_address.h"
+#include "daemon/spool/payload_folder.h"
 #include "daemon/spool/spool_disk.h"
 #include "daemon/spool/spool_folder.h"
 #include "daemon/spool/spool_owner.h"
@@ -79,6 +81,23 @@ void warn_of_roots_spool(const std::string& path, Findings& findings) {
   const AsOwner as_user(user);
   if (const auto problem = find_owner_problem(path, user->uid))
     findings.warn("spool", problem->text, problem->remedy);
+}
+
+// bellhop makes a missing folder in the spool's, which has been tried. Root can write anywhere, so under sudo
+// the service's user tries it.
+void try_payload_folder(const std::string& spool_path, Findings& findings) {
+  const std::string folder = PayloadFolder(spool_path).path();
+  struct stat status {};
+  if (::lstat(folder.c_str(), &status) != 0 && errno == ENOENT)
+    return findings.skip("spool", folder + ": `bellhop run` makes this folder for the local payloads");
+  const Result<void> written = [&] {
+    const AsOwner as_owner(spool_owner_to_act_as(spool_path));
+    return try_to_write_in(folder);
+  }();
+  if (written) return findings.ok("spool", folder + " can be written");
+  findings.fail(
+      "spool", written.error() + ", so every large publish of a spooling route is refused",
+      "make it a folder that only bellhop's user can read and write, and reload; keep the files in it");
 }
 
 class HostTrial {
@@ -145,6 +164,7 @@ class HostTrial {
           "spool", written.error(),
           disk && disk->free_bytes == 0 ? "make room on that disk" : folder_fix(spool.path));
     }
+    if (config::has_local_payloads(config)) try_payload_folder(spool.path, findings_);
     if (has_warned && is_running_) return;
     if (const auto is_in_use = SpoolFolder::is_in_use(spool.path); is_in_use && is_in_use.value())
       return report_in_use("spool", spool.path, "give each bellhop a spool.path of its own");

@@ -5,8 +5,10 @@
 #include <filesystem>
 #include <nlohmann/json.hpp>
 
+#include "config/always_spooled.h"
 #include "daemon/base/size_text.h"
 #include "daemon/cli/admin_client.h"
+#include "daemon/spool/payload_folder.h"
 #include "daemon/spool/spool_disk.h"
 
 namespace bellhop {
@@ -27,10 +29,35 @@ uint64_t bytes_of_files_in(const std::string& folder) {
   return sum;
 }
 
+uint64_t bytes_of_spool(const config::Spool& spool) {
+  return bytes_of_files_in(spool.path) + bytes_of_files_in(PayloadFolder(spool.path).path());
+}
+
+// Payloads leave more of the disk free than small messages do.
+bool report_payload_room(const config::Spool& spool, const std::string& folder, Findings& findings) {
+  const auto disk = read_spool_disk(folder);
+  if (!disk) return false;
+  const std::string text = fmt::format("{} has {} free, and payloads must leave {} free", spool.path,
+                                       size_text(disk->free_bytes), size_text(spool_payloads_free_bytes_min));
+  if (disk->free_bytes <= spool_payloads_free_bytes_min) {
+    findings.fail("spool", text + ", so every large publish of a spooling route is refused",
+                  "make room on that disk");
+    return true;
+  }
+  const uint64_t capacity_bytes = disk->free_bytes - spool_payloads_free_bytes_min + bytes_of_spool(spool),
+                 allowed_bytes = spool.max_bytes / 100 * spool_payloads_percent;
+  if (capacity_bytes >= allowed_bytes) return false;
+  findings.warn("spool",
+                fmt::format("{}, so its disk holds at most {} of them, although spool.max_bytes allows {}",
+                            text, size_text(capacity_bytes), size_text(allowed_bytes)),
+                "make room, or lower spool.max_bytes");
+  return true;
+}
+
 bool warn_of_small_disk(const config::Spool& spool, const std::string& folder, Findings& findings) {
   const auto disk = read_spool_disk(folder);
   if (!disk) return false;
-  const uint64_t capacity_bytes = spool_disk_room_bytes(*disk, bytes_of_files_in(spool.path));
+  const uint64_t capacity_bytes = spool_disk_room_bytes(*disk, bytes_of_spool(spool));
   if (capacity_bytes >= spool.max_bytes) return false;
   findings.warn(
       "spool",
@@ -68,7 +95,9 @@ bool warn_of_running_spool(const std::string& admin_socket, Findings& findings) 
 }  // namespace
 
 bool warn_of_spool_room(const config::Config& config, const std::string& folder, Findings& findings) {
-  const bool is_small = warn_of_small_disk(*config.spool, folder, findings);
+  const bool is_small =
+      (config::has_local_payloads(config) && report_payload_room(*config.spool, folder, findings)) ||
+      warn_of_small_disk(*config.spool, folder, findings);
   return warn_of_running_spool(config.admin.socket, findings) || is_small;
 }
 

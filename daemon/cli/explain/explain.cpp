@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/always_spooled.h"
 #include "config/inline_fallback.h"
 #include "config/units.h"
 #include "daemon/base/json_output.h"
@@ -143,12 +144,23 @@ class Explanation {
   }
 
   void add_fallback(const config::ClaimCheck& rule) {
-    const bool falls_back = config::falls_back(config_, rule, publish_.body_bytes);
+    const bool is_local = config::is_always_spooled(config_, way_.plan->durability);
+    const bool falls_back = !is_local && config::falls_back(config_, rule, publish_.body_bytes);
     json_["inline_fallback"] = falls_back;
-    std::string why_not(config::why_no_fallback(config_, rule));
+    std::string why_not(is_local ? "the spool keeps the body until its upload"
+                                 : config::why_no_fallback(config_, rule));
     if (why_not.empty()) why_not = "the body is above " + short_size_text(rule.inline_fallback_bytes);
     line("", falls_back ? "it stays in the message while the store is unavailable or full (inline_fallback)"
                         : "inline_fallback does not apply: " + why_not);
+  }
+
+  void add_spool() {
+    json_["spool_when"] = config_.always_spools() ? "always" : "outage";
+    if (!config_.always_spools())
+      return line("spool", "while the broker is away, it is confirmed from this host's disk");
+    line("spool", std::string("its confirm means only that it is on this host's disk; bellhop ") +
+                      (way_.store.empty() ? "forwards" : "uploads and forwards") + " it later");
+    line("", "the broker's returns and nacks do not reach the publisher");
   }
 
   void add_destination() {
@@ -163,7 +175,7 @@ class Explanation {
                   {"added_headers", added},
                   {"durability", spools ? "spool" : "confirm"}});
     if (!added.empty()) line("headers", "adds " + joined(added, ", "));
-    if (spools) line("spool", "while the broker is away, it is confirmed from this host's disk");
+    if (spools) add_spool();
     if (way_.pipeline != nullptr) return;
     line("to", way_.exchange.empty()
                    ? "the queue " + way_.routing_key
