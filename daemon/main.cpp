@@ -237,7 +237,7 @@ void add_spool(Commands& commands) {
   add_limit(command, to->limit, "With list and export: stop after N messages");
   add_json(command, to->json, "Print one JSON object per line");
   command.footer(
-      "list prints a line for each message.\n"
+      "list prints a line for each message, which says whether it waits for an upload.\n"
       "show prints one message with the start of its payload.\n"
       "retry moves set-aside messages back to the end of the spool, so that they are sent again.\n"
       "drop removes messages permanently.\n"

@@ -34,6 +34,7 @@ Result<void> renew_payloads(DiskSpool& spool, const std::string& name, const Tou
     if (page.value().empty()) return outcome;
     for (const SpoolEntry& entry : page.value()) {
       after_id = entry.id;
+      if (!entry.local_store.empty()) continue;  // its payload is in no store yet
       if (entry.body_bytes > proto::claim_prefix_bytes + proto::claim_key_bytes_max) continue;
       const auto message = SpoolAdmin(spool).message(entry.id);
       if (!message) return failure(message.error());

@@ -50,7 +50,7 @@ Result<void> read_page(SpoolAdmin& admin, const SpoolRequest& request, SpoolAnsw
       auto message = admin.message(entry.id);
       if (!message) return Error{message.error()};
       if (!message.value()) continue;
-      bytes += spooled_bytes(*message.value());
+      bytes += row_bytes(*message.value());
       out.messages.push_back(std::move(*message.value()));
       out.entries.push_back(std::move(entry));
     }
@@ -102,8 +102,12 @@ std::string answer_encoded(DiskSpool& spool, const std::string& request) {
                         {"header", RequestJson::binary({each.header.begin(), each.header.end()})},
                         {"body", RequestJson::binary({each.body.begin(), each.body.end()})}});
   RequestJson entries = made.value().entries;
-  for (size_t i = 0; i < entries.size(); ++i)
-    entries[i]["payload_bytes"] = made.value().entries[i].payload_bytes;
+  for (size_t i = 0; i < entries.size(); ++i) {
+    const SpoolEntry& entry = made.value().entries[i];
+    entries[i]["payload_bytes"] = entry.payload_bytes;
+    if (!entry.upload_route.empty()) entries[i]["upload_route"] = entry.upload_route;
+    if (!entry.local_store.empty()) entries[i]["local_store"] = entry.local_store;
+  }
   return cbor_of({{"entries", std::move(entries)},
                   {"messages", std::move(messages)},
                   {"changed", made.value().changed},
@@ -124,10 +128,14 @@ Result<SpoolAnswer> decode_spool_answer(const std::string& bytes) {
     if (json.contains("error")) return Error{json.at("error").get<std::string>()};
     SpoolAnswer out;
     json.at("entries").get_to(out.entries);
-    // An older bellhop does not say it.
-    for (size_t i = 0; i < out.entries.size(); ++i)
-      out.entries[i].payload_bytes =
-          json.at("entries").at(i).value("payload_bytes", out.entries[i].body_bytes);
+    // An older bellhop sends none of these.
+    for (size_t i = 0; i < out.entries.size(); ++i) {
+      const RequestJson& sent = json.at("entries").at(i);
+      SpoolEntry& entry = out.entries[i];
+      entry.payload_bytes = sent.value("payload_bytes", entry.body_bytes);
+      entry.upload_route = sent.value("upload_route", std::string());
+      entry.local_store = sent.value("local_store", std::string());
+    }
     json.at("changed").get_to(out.changed);
     json.at("damaged_files").get_to(out.damaged_files);
     for (const RequestJson& each : json.at("messages")) {

@@ -109,9 +109,11 @@ std::vector<std::pair<std::string, std::string>> lines_of(const ClaimReport& rep
   std::vector<std::pair<std::string, std::string>> out;
   const FoundObject& object = report.object;
   if (object.store == nullptr) return {{"object", state_line(object)}};
-  const StoreDriver& driver = *object.store->driver;
+  const StoreDriver* const driver = object.store->driver.get();
   out.emplace_back("object", state_line(object));
-  out.emplace_back("store", fmt::format("{} ({})", driver.store.name, driver.traits.type));
+  out.emplace_back("store", driver != nullptr
+                                ? fmt::format("{} ({})", driver->store.name, driver->traits.type)
+                                : "none yet: the payload is in the spool's folder");
   out.emplace_back("place", printable_line(object.store->backend->locate(proto::object_name(report.key))));
   if (!object.is_there()) return out;
   out.emplace_back("size",
@@ -125,8 +127,9 @@ std::vector<std::pair<std::string, std::string>> lines_of(const ClaimReport& rep
     out.emplace_back("written",
                      fmt::format("{}, {} ago", utc_in_words(*written), time_in_words(now_s - *written)));
   if (report.checksum.state != State::not_read) out.emplace_back("checksum", checksum_line(report));
-  out.emplace_back("retention", retention_line(driver, object.look, now_s));
-  if (const auto retention = retention_s(driver);
+  if (driver == nullptr) return out;
+  out.emplace_back("retention", retention_line(*driver, object.look, now_s));
+  if (const auto retention = retention_s(*driver);
       retention && object.look.written_at_s && object.look.expires.empty())
     out.emplace_back("expires", utc_in_words(*object.look.written_at_s + *retention));
   return out;
@@ -139,9 +142,9 @@ nlohmann::ordered_json json_of(const ClaimReport& report, int64_t now_s) {
   out["object"] = object.is_issued ? look_names.at(static_cast<size_t>(object.look.kind)) : "no_key";
   if (!object.look.reason.empty()) out["reason"] = object.look.reason;
   if (object.store == nullptr) return out;
-  const StoreDriver& driver = *object.store->driver;
-  out["store"] = driver.store.name;
-  out["type"] = driver.traits.type;
+  const StoreDriver* const driver = object.store->driver.get();
+  out["store"] = driver != nullptr ? driver->store.name : object.store->backend->name();
+  out["type"] = driver != nullptr ? driver->traits.type : std::string_view("spool");
   out["place"] = object.store->backend->locate(proto::object_name(report.key));
   if (!object.is_there()) return out;
   out["size_bytes"] = object.look.size_bytes;
@@ -154,7 +157,7 @@ nlohmann::ordered_json json_of(const ClaimReport& report, int64_t now_s) {
   if (const auto written = object.look.written_at_s) {
     out["written_at"] = proto::utc_seconds(*written);
     out["age_s"] = now_s - *written;
-    if (const auto retention = retention_s(driver)) {
+    if (const auto retention = driver != nullptr ? retention_s(*driver) : std::nullopt) {
       out["retention_s"] = *retention;
       out["retention_left_s"] = *retention - (now_s - *written);
       out["expires_at"] = proto::utc_seconds(*written + *retention);

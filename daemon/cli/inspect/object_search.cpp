@@ -50,6 +50,12 @@ auto rank(const FoundObject& found) {
 
 }  // namespace
 
+FoundObject find_in(const InspectedStore& store, const std::string& key) {
+  if (!proto::is_redeemable_key(key, store.backend->key_rule()))
+    return {&store, {LookKind::missing, proto::bad_key_reason(key)}, false};
+  return {&store, look_for(store, {&key}).front(), true};
+}
+
 Result<std::unique_ptr<ObjectSearch>> ObjectSearch::open(const config::Config& config, DriverTable drivers) {
   std::unique_ptr<ObjectSearch> out(new ObjectSearch(config));
   for (const config::Store& each : config.stores) {
@@ -104,16 +110,8 @@ std::vector<FoundObject> ObjectSearch::everywhere(const std::string& key) {
     if (!is_among(&store, stores)) stores.push_back(&store);
   }
   std::vector<FoundObject> out;
-  for (const InspectedStore* store : stores) {
-    FoundObject found{store, {}, true};
-    if (proto::is_redeemable_key(key, store->backend->key_rule())) {
-      found.look = look_for(*store, {&key}).front();
-    } else {
-      found.is_issued = false;
-      found.look = {LookKind::missing, proto::bad_key_reason(key)};
-    }
-    out.push_back(std::move(found));
-  }
+  out.reserve(stores.size());
+  for (const InspectedStore* store : stores) out.push_back(find_in(*store, key));
   return out;
 }
 

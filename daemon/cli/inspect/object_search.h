@@ -12,7 +12,7 @@
 namespace bellhop {
 
 struct InspectedStore {
-  std::unique_ptr<StoreDriver> driver;
+  std::unique_ptr<StoreDriver> driver;  // null: the spool's local payloads
   std::shared_ptr<StoreBackend> backend;
 };
 
@@ -24,6 +24,9 @@ struct FoundObject {
 
   bool is_there() const { return look.kind == ObjectLook::Kind::present; }
 };
+
+// Asks this one store, which need not be among a search's. Waits.
+FoundObject find_in(const InspectedStore& store, const std::string& key);
 
 struct WantedObject {
   std::string key;

@@ -5,17 +5,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <ctime>
 #include <ostream>
 
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
+#include "daemon/claims/transforms.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/cli/spool_access.h"
 #include "daemon/os/errno_text.h"
+#include "daemon/uploads/local_store.h"
 #include "proto/itinerary.h"
 
 namespace bellhop {
@@ -40,15 +43,27 @@ Json entry_json(const SpoolEntry& entry) {
            {"accepted_at", proto::utc_seconds(static_cast<int64_t>(entry.accepted_ms / 1000))},
            {"age_seconds", entry.age_ms / 1000}};
   if (entry.is_set_aside) out["reason"] = json_text(entry.reason);
+  if (!entry.is_set_aside) out["waits_for"] = entry.upload_route.empty() ? "broker" : "upload";
+  if (!entry.upload_route.empty()) out["upload_route"] = json_text(entry.upload_route);
+  if (!entry.local_store.empty()) out["upload_store"] = json_text(entry.local_store);
   return out;
 }
 
-std::string entry_line(const SpoolEntry& entry) {
-  return fmt::format(
-      "{}  {}  {} old  vhost '{}' exchange '{}' key '{}'  {}{}\n", entry.id,
-      entry.is_set_aside ? "set aside" : "waiting", time_in_words(static_cast<int64_t>(entry.age_ms / 1000)),
-      printable(entry.vhost), printable(entry.exchange), printable(entry.routing_key),
-      bytes_in_words(entry.payload_bytes), entry.is_set_aside ? "  " + printable(entry.reason) : "");
+std::string state_text(const SpoolEntry& entry, const config::Config& config) {
+  if (entry.is_set_aside) return "set aside";
+  if (!entry.local_store.empty())
+    return "waiting for its upload to store '" + printable(entry.local_store) + "'";
+  if (!entry.upload_route.empty())
+    return "waiting behind an upload of route '" + printable(entry.upload_route) + "'";
+  return config.always_spools() ? "waiting for the broker" : "waiting";
+}
+
+std::string entry_line(const SpoolEntry& entry, const config::Config& config) {
+  return fmt::format("{}  {}  {} old  vhost '{}' exchange '{}' key '{}'  {}{}\n", entry.id,
+                     state_text(entry, config), time_in_words(static_cast<int64_t>(entry.age_ms / 1000)),
+                     printable(entry.vhost), printable(entry.exchange), printable(entry.routing_key),
+                     bytes_in_words(entry.payload_bytes),
+                     entry.is_set_aside ? "  " + printable(entry.reason) : "");
 }
 
 // Empty: nothing is.
@@ -110,15 +125,36 @@ class SpoolCommand {
       for (size_t i = 0; i < got.entries.size(); ++i) {
         const SpoolEntry& entry = got.entries[i];
         if (i >= got.messages.size()) {
-          out_ << (options_.json ? line_of(entry_json(entry)) : entry_line(entry));
+          out_ << (options_.json ? line_of(entry_json(entry)) : entry_line(entry, config_));
         } else if (auto taken = take(entry, std::move(got.messages[i])); !taken) {
-          problem(fmt::format("message {}: {}", entry.id, taken.error()));
+          if (!has_been_uploaded(entry)) problem(fmt::format("message {}: {}", entry.id, taken.error()));
           continue;
         }
         if (++count_ == options_.limit) return {};
       }
     }
     return Error{"the output cannot be written"};
+  }
+
+  // Its local payload has gone, and the message now has a higher ID, if the spool still has it.
+  bool has_been_uploaded(const SpoolEntry& entry) const {
+    if (entry.local_store.empty()) return false;
+    const auto page = access_({"list", {entry.id, std::nullopt, std::nullopt}});
+    return page && page.value().entries.empty();
+  }
+
+  // A local payload is packed as its real store would have it, so that store's identities open it.
+  Result<FoundObject> find_payload(const SpoolEntry& entry, const WantedObject& wanted) {
+    if (entry.local_store.empty()) return search_->find({wanted}).front();
+    if (local_.backend == nullptr)
+      local_.backend = make_local_store(config_.spool.value_or(config::Spool()).path);
+    const auto real = std::ranges::find(config_.stores, entry.local_store, &config::Store::name);
+    if (real != config_.stores.end()) {
+      auto transforms = Transforms::of(*real, config_.limits);
+      if (!transforms) return Error{transforms.error()};
+      local_.backend->use_transforms(std::move(transforms.value()));
+    }
+    return find_in(local_, wanted.key);
   }
 
   // Shows or exports one.
@@ -135,8 +171,12 @@ class SpoolCommand {
     message.body = std::move(publish.body);
     const MessageView view(message);
     std::optional<ClaimReport> report;
-    if (const auto& wanted = view.claim())
-      report = ClaimReport{wanted->key, search_->find({*wanted}).front(), wanted->headers.expected, {}};
+    if (const auto& wanted = view.claim()) {
+      const auto found = find_payload(entry, *wanted);
+      if (!found) return Error{found.error()};
+      if (!found.value().is_there() && has_been_uploaded(entry)) return Error{"it has just been uploaded"};
+      report = ClaimReport{wanted->key, found.value(), wanted->headers.expected, {}};
+    }
     const ClaimReport* const claim = report ? &*report : nullptr;
     const FoundObject* const object = report ? &report->object : nullptr;
     const int64_t now_s = std::time(nullptr);
@@ -156,7 +196,7 @@ class SpoolCommand {
     if (options_.json)
       out_ << line_of(json);
     else
-      out_ << entry_line(entry) << in_words(view, entry.id, claim, now_s)
+      out_ << entry_line(entry, config_) << in_words(view, entry.id, claim, now_s)
            << (start ? "  payload\n" + in_words(start.value()) : "");
     return start ? Result<void>() : Error{start.error()};
   }
@@ -187,6 +227,7 @@ class SpoolCommand {
   std::ostream& out_;
   std::ostream& err_;
   SpoolRequest request_;
+  InspectedStore local_;
   std::unique_ptr<ObjectSearch> search_;
   uint64_t count_ = 0;
   int code_ = 0;
