@@ -3,6 +3,7 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -323,9 +324,29 @@ void add_stores(Families& out, const Meter& meter) {
   }
 }
 
+void add_spool_progress(Families& out, const SpoolState& spool) {
+  uint64_t messages = 0, bytes = 0, broker_stalled_ms = 0, upload_stalled_ms = 0;
+  for (const SpoolCounts& each : spool.vhosts)
+    broker_stalled_ms = std::max(broker_stalled_ms, each.stalled_ms);
+  for (const SpoolUploads& each : spool.uploads) {
+    messages += each.waiting;
+    bytes += each.bytes;
+    upload_stalled_ms = std::max(upload_stalled_ms, each.stalled_ms);
+  }
+  out.gauge("bellhop_spool_always", "1: spool.when is always.", spool.is_always ? 1.0 : 0.0);
+  out.gauge("bellhop_spool_upload_messages", "Those of the waiting messages that first wait for an upload.",
+            messages);
+  out.gauge("bellhop_spool_upload_bytes", "Bytes of those messages, with their payloads.", bytes);
+  out.gauge("bellhop_spool_stalled_seconds",
+            "The longest time for which a queue of the spool has made no progress.");
+  out.add(seconds_of(broker_stalled_ms), {{"waits_for", "broker"}});
+  out.add(seconds_of(upload_stalled_ms), {{"waits_for", "upload"}});
+}
+
 void add_spool(Families& out, const AdminSources& sources) {
   const SpoolState spool = sources.spool ? sources.spool() : SpoolState{};
-  out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.", spool.waiting);
+  out.gauge("bellhop_spool_messages", "Messages that wait in the spool, for the broker or an upload.",
+            spool.waiting);
   out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.",
             spool.set_aside);
   out.gauge("bellhop_spool_stored_messages",
@@ -347,6 +368,7 @@ void add_spool(Families& out, const AdminSources& sources) {
   out.counter("bellhop_spool_discarded_total", "Forwarded messages that reached no queue.", spool.discarded);
   out.counter("bellhop_spool_set_aside_total", "Spooled messages that were set aside, by why.");
   out.add_each(spool.set_aside_for, set_aside_names, "reason");
+  add_spool_progress(out, spool);
 }
 
 void add_process(Families& out, const AdminSources& sources) {

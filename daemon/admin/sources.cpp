@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/always_spooled.h"
 #include "daemon/metrics/waits.h"
 
 namespace bellhop {
@@ -53,15 +54,25 @@ std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
   std::vector<ReadyCheck> checks;
   const Meter::BrokerState broker = sources.meter->broker();
   checks.push_back({"broker", text_of(broker), broker == Meter::BrokerState::up});
+  const auto config = sources.config();  // a reload must not end it meanwhile
+  bool has_spool_room = false;
   if (sources.spool) {
     const SpoolState spool = sources.spool();
+    const bool stands_in = spool.knows_broker && config->has_spooling_route();
     // A service that is taken out of its load balancer gains nothing from a spool.
-    if (broker == Meter::BrokerState::down && spool.knows_broker && sources.config()->has_spooling_route())
+    if (stands_in && broker == Meter::BrokerState::down)
       checks.back() = {"broker", "no broker can be reached; the spool stands in for it", true};
+    if (stands_in && broker == Meter::BrokerState::unknown && spool.is_always)
+      checks.back() = {"broker", "not reached yet; the spool stands in for it", true};
     checks.push_back(check_of(spool));
+    has_spool_room = checks.back().ok;
   }
-  const auto config = sources.config();  // a reload must not end it meanwhile
-  for (const config::Store& store : config->stores) checks.push_back(check_store(sources, store.name));
+  for (const config::Store& store : config->stores) {
+    ReadyCheck& check = checks.emplace_back(check_store(sources, store.name));
+    if (check.ok || !has_spool_room || !config::is_written_only_through_spool(*config, store.name)) continue;
+    check.text += "; the spool keeps its payloads meanwhile";
+    check.ok = true;
+  }
   const bool draining = sources.is_draining();
   checks.push_back({"draining", draining ? "bellhop is shutting down" : "no", !draining});
   return checks;

@@ -304,13 +304,30 @@ Json http(const config::Http& config, const HttpMeter& meter, const HttpWorkers:
 
 Json spool(const AdminSources& sources) {
   const SpoolState state = sources.spool();
-  Json vhosts = Json::array();
+  const uint64_t stalled_ms = fixed_wait_ms("stalled_spool", 600'000);  // as in BellhopSpoolWaits
+  Json vhosts = Json::array(), uploads = Json::array();
+  uint64_t waiting_for_upload = 0;
   for (const SpoolCounts& each : state.vhosts)
     vhosts.push_back({{"name", each.vhost},
                       {"waiting", each.waiting},
                       {"set_aside", each.set_aside},
-                      {"forwarded", each.forwarded}});
-  return {{"waiting", state.waiting},
+                      {"forwarded", each.forwarded},
+                      {"waiting_for_broker", each.waiting - each.waiting_for_upload},
+                      {"stalled_seconds", each.stalled_ms / 1000},
+                      {"stalled", each.stalled_ms > stalled_ms}});
+  for (const SpoolUploads& each : state.uploads) {
+    waiting_for_upload += each.waiting;
+    uploads.push_back({{"vhost", each.vhost},
+                       {"route", each.route},
+                       {"waiting", each.waiting},
+                       {"bytes", each.bytes},
+                       {"stalled_seconds", each.stalled_ms / 1000},
+                       {"stalled", each.stalled_ms > stalled_ms}});
+  }
+  return {{"when", state.is_always ? "always" : "outage"},
+          {"waiting", state.waiting},
+          {"waiting_for_broker", state.waiting - waiting_for_upload},
+          {"waiting_for_upload", waiting_for_upload},
           {"set_aside", state.set_aside},
           {"bytes", state.bytes},
           {"max_bytes", state.bytes_max},
@@ -320,7 +337,8 @@ Json spool(const AdminSources& sources) {
           {"forwarded", state.forwarded},
           {"discarded", state.discarded},
           {"damaged_files", state.damaged_files},
-          {"vhosts", vhosts}};
+          {"vhosts", vhosts},
+          {"uploads", uploads}};
 }
 
 Json checks(const AdminSources& sources, bool& all_ok) {

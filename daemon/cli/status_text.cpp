@@ -139,6 +139,23 @@ std::string spool(const Json& status) {
       discarded == 0 ? "" : fmt::format(", of which {} reached no queue", count(spool.at("discarded"))));
 }
 
+// An older daemon has no uploads in its spool.
+std::string spool_backlog(const Json& status) {
+  const Json spool = status.value("spool", Json::object());
+  if (spool.value("when", "") != "always" && spool.value("waiting_for_upload", uint64_t{0}) == 0) return "";
+  std::string out = fmt::format(
+      "spool backlog {} for the broker, {} for an upload{}\n", count(spool.at("waiting_for_broker")),
+      count(spool.at("waiting_for_upload")),
+      spool.at("waiting") == 0 ? "" : "; the oldest has waited " + count(spool.at("oldest_seconds")) + " s");
+  for (const Json& each : spool.at("uploads"))
+    out += fmt::format("              route {}{}: {} for an upload, with {}; no progress for {} s\n",
+                       each.at("route").get<std::string>(),
+                       each.at("vhost") == "/" ? "" : " in vhost " + each.at("vhost").get<std::string>(),
+                       count(each.at("waiting")), size_text(each.at("bytes").get<uint64_t>()),
+                       count(each.at("stalled_seconds")));
+  return out;
+}
+
 std::string routes(const Json& status) {
   std::vector<Row> rows{
       {"route", "confirmed", "nacked", "returned", "refused", "unconfirmed", "spooled", "bytes"}};
@@ -281,7 +298,7 @@ Result<std::string> status_text(const std::string& json) {
            dropped_publishes(status) +
            fmt::format("closed        sessions since the start: {}\n",
                        what_there_is(status.at("sessions_closed"))) +
-           http(status.at("http")) + spool(status) + tracking(status) +
+           http(status.at("http")) + spool(status) + spool_backlog(status) + tracking(status) +
            fmt::format(
                "memory        {} resident; message bodies take {} in memory, and {} in scratch files\n\n",
                size_text(memory.at("resident_bytes").get<uint64_t>()),

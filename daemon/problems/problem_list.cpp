@@ -97,7 +97,7 @@ class ProblemList {
       const std::string name = text_of(check, "name"), text = name + ": " + text_of(check, "text");
       if (check.at("ok") != true) {
         add({"not ready", critical, name, text, name == "draining" ? "" : "bellhop doctor"});
-      } else if (name == "broker" && status.at("broker").at("up") != true) {
+      } else if (name == "broker" ? status.at("broker").at("up") != true : is_failing_store(status, name)) {
         add({"spooling", warning, name, text, ""});
       }
     }
@@ -162,11 +162,14 @@ class ProblemList {
   }
 
   void add_spool(const Json& spool) {
-    if (const uint64_t waiting = number_of(spool, "waiting"); waiting != 0)
+    if (text_of(spool, "when") == "always") {
+      add_stalled_spool(spool);
+    } else if (const uint64_t waiting = number_of(spool, "waiting"); waiting != 0) {
       add({"spooled", error, "spool",
            fmt::format("{} on disk for the broker, the oldest for {} s; the log says why",
                        amount(waiting, "message waits", "messages wait"), number_of(spool, "oldest_seconds")),
            "bellhop spool list"});
+    }
     if (const uint64_t aside = number_of(spool, "set_aside"); aside != 0)
       add({"set aside", error, "spool", amount(aside, "message is", "messages are") + " set aside",
            "bellhop spool list --set-aside"});
@@ -407,6 +410,13 @@ class ProblemList {
            "at once. Let bellhop both read objects and list the bucket";
   }
 
+  static bool is_failing_store(const Json& status, const std::string& check_name) {
+    const Json& stores = status.at("stores");
+    return std::any_of(stores.begin(), stores.end(), [&check_name](const Json& store) {
+      return check_name == "store '" + text_of(store, "name") + "'" && !store.value("works", true);
+    });
+  }
+
   static bool lacks_step_queue(const Json& depths, const std::string& vhost,
                                const std::vector<std::string>& items) {
     for (const Json& pipeline : list_of(depths, "pipelines")) {
@@ -496,6 +506,34 @@ class ProblemList {
                                 amount(number_of(loss, "count"), "run was", "runs were"), step),
                     loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
                     {rejected_runs_remedy(loss)}});
+  }
+
+  // With `spool.when: always` a backlog is normal, as long as it drains. Nothing else then explains why
+  // BellhopSpoolFills fires, or why payloads are refused while the spool is still ready.
+  void add_stalled_spool(const Json& spool) {
+    const auto add_stalled = [this](const Json& queue, const char* count_key, const std::string& vhost,
+                                    const std::string& awaited) {
+      if (!queue.value("stalled", false)) return;
+      add({"spooled", error, "spool",
+           fmt::format("{} on disk for {}{}, without progress for {} s; the log says why",
+                       amount(number_of(queue, count_key), "message waits", "messages wait"), awaited,
+                       vhost == "/" ? "" : " in vhost " + vhost, number_of(queue, "stalled_seconds")),
+           "bellhop spool list"});
+    };
+    for (const Json& each : list_of(spool, "vhosts"))
+      add_stalled(each, "waiting_for_broker", text_of(each, "name"), "the broker");
+    for (const Json& each : list_of(spool, "uploads"))
+      add_stalled(each, "waiting", text_of(each, "vhost"),
+                  "an upload of route '" + text_of(each, "route") + "'");
+    const uint64_t bytes = number_of(spool, "bytes"), bytes_max = number_of(spool, "max_bytes");
+    if (bytes > bytes_max / 4 * 3)
+      add({"low on space",
+           warning,
+           "spool",
+           fmt::format("the spool holds {} of {}, and refuses a payload that would take it above 80 %",
+                       size_text(bytes), size_text(bytes_max)),
+           "bellhop spool list",
+           {"to gain time, raise spool.max_bytes and reload"}});
   }
 
   // A spool that nears max_bytes fails its readiness check, and blocks its publishers. One that nears the end

@@ -143,7 +143,8 @@ groups:
             because this sidecar's other alerts cannot fire meanwhile."
           runbook: docs/troubleshooting.md#prometheus-cannot-scrape-a-sidecar
       - alert: BellhopBrokerDown
-        expr: bellhop_broker_up == 0
+        # With `spool.when: always`, a cut link is normal, so the page comes after ten minutes.
+        expr: bellhop_broker_up == 0 unless (bellhop_spool_always == 1 and max_over_time(bellhop_broker_up[8m]) == 1)
         for: 2m
         labels: { severity: page }
         annotations:
@@ -395,11 +396,15 @@ groups:
             `bellhop:failures:increase12m > 0` names the store, route or step, and the log says why."
           runbook: docs/troubleshooting.md#failures-keep-recurring
       - alert: BellhopSpoolWaits
-        expr: bellhop_spool_oldest_seconds > 600
+        # With `spool.when: always`, an old backlog is normal as long as it drains.
+        expr: >-
+          (bellhop_spool_oldest_seconds > 600 unless bellhop_spool_always == 1)
+          or (max without (waits_for) (bellhop_spool_stalled_seconds) > 600 and bellhop_spool_always == 1)
         labels: { severity: page }
         annotations:
           summary: "Messages wait in the spool of bellhop at {{ $labels.instance }}"
-          description: "For ten minutes they have been on one disk only. The log says why the broker does not get them."
+          description: "For ten minutes they have been on one disk only. `bellhop status` says whether they wait for the broker
+            or for an upload, and the log says why."
           runbook: docs/spool.md#monitoring
       - alert: BellhopSpoolFills
         # The room is what both spool.max_bytes and the disk allow. The last line finds an empty spool on a full disk.

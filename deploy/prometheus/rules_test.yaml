@@ -513,6 +513,31 @@ tests:
         eval_time: 4m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolWaits", alertstate="firing", instance="a", severity="page"}', value: 1 }]
 
+  - name: BellhopSpoolWaits, with `always` only for a backlog that does not drain
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_always{instance="a"}', values: "1x25" }
+      - { series: 'bellhop_spool_oldest_seconds{instance="a"}', values: "7000x25" }
+      - { series: 'bellhop_spool_stalled_seconds{instance="a", waits_for="broker"}', values: "0x12 700x12" }
+      - { series: 'bellhop_spool_stalled_seconds{instance="a", waits_for="upload"}', values: "590x6 700x18" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 3m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 5m
+        exp_samples: &spool_waits [{ labels: 'ALERTS{alertname="BellhopSpoolWaits", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: *spool_waits }
+
+  - name: BellhopBrokerDown, with `always` in ten minutes
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_always{instance="a"}', values: "1x40" }
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x4 0x36" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 11m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 13m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopBrokerDown", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+
   - name: BellhopSpoolFills
     interval: 30s
     input_series:

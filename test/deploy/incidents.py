@@ -5,6 +5,7 @@ puts minutes between those recordings. With busy traffic, a counter rises evenly
 sparse traffic, one message comes halfway between two recordings, and changes the counters and gauges in one step. With
 busy traffic, a gauge keeps its value until the next recording. A timeline with *scattered* failures is like a busy one,
 but its counters rise in whole steps, so that minutes lie between two failures.
+An age of the spool that has grown between two recordings grows by all the minutes between them.
 
     idle ── healthy ─ onset ──────── lasting ─ remedied ──────── healthy again
 """
@@ -15,6 +16,7 @@ import dataclasses
 import http.client
 import re
 import socket
+import tempfile
 import threading
 import time
 
@@ -23,6 +25,7 @@ from support.admin import Admin
 from support.alert_rules import RULES, firings
 from support.amqp.errors import AmqpError
 from support.bellhop import Bellhop, run_cli, short_waits
+from support.proxy import Proxy
 from support.rabbitmq import Node, free_port, wait_until
 from support.retries import nack
 from support.s3_proxy import S3Proxy
@@ -31,6 +34,7 @@ METRICS = set(re.findall(r"\b(?:bellhop|process|rabbitmq)_\w+", " ".join(rule["e
 TIMEOUT_S = 120
 SCRAPE_S = 30
 ONSET_S = 300
+AGES = ("bellhop_spool_oldest_seconds", "bellhop_spool_stalled_seconds")
 
 
 def series_in(text):
@@ -119,7 +123,7 @@ class Worker(threading.Thread):
 class Service:
     """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
 
-    def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None):
+    def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None, spools=False):
         self.name, self.broker, self.stack, self.burst = name, broker, stack, burst
         self.looking, self.looked_at, self.seen = threading.Lock(), 0, {}
         self.bucket = stack.enter_context(S3Proxy(s3.address))
@@ -140,16 +144,27 @@ class Service:
             "limits": {"drain_timeout": "5s"},
             "pipelines": {name: {"declare": True, "advance": "ack", "steps": self.steps}},
             "routes": [{"name": "scans", "match": {"exchange": "scans"}, "slip": {"pipeline": name}}]}
-        for side in self.publisher_side, self.worker_side:
-            self.start_sidecar(side)
+        self.links = []
+        self.start_sidecar(self.publisher_side, self.remote_site() if spools else {})
+        self.start_sidecar(self.worker_side)
         stack.callback(self.disconnect)
         self.connect()
 
     def queue(self, step):
         return self.steps[0].get("queue", f"{self.name}.ocr") if step == "ocr" else f"{self.name}.{step}"
 
-    def start_sidecar(self, side):
-        sidecar = self.stack.enter_context(Bellhop(self.config, env=self.env))
+    def remote_site(self):
+        """The sections of a publisher that always spools, and reaches the broker and the bucket through `links`."""
+        self.links = to_broker, to_bucket = [self.stack.enter_context(Proxy(each)) for each in (
+            self.broker.node.address, f"127.0.0.1:{self.bucket.port}")]
+        folder = self.stack.enter_context(tempfile.TemporaryDirectory())
+        store = {**self.config["stores"]["claims"], "endpoint": f"http://{to_bucket.address}"}
+        return {"broker": {**self.config["broker"], "url": to_broker.url}, "stores": {"claims": store},
+                "spool": {"path": f"{folder}/spool", "when": "always"},
+                "routes": [{**each, "durability": "spool"} for each in [*self.config["routes"], {"name": "rest"}]]}
+
+    def start_sidecar(self, side, sections=None):
+        sidecar = self.stack.enter_context(Bellhop({**self.config, **(sections or {})}, env=self.env))
         sidecar.wait_log("pipelines declared", TIMEOUT_S)
         with self.looking:
             self.sidecars[side] = sidecar
@@ -291,17 +306,21 @@ class Timeline:
 
     def values(self, name, recorded, is_busy, is_scattered):
         """A value for each scrape. None in `recorded`: the series was not there."""
-        moments, values = self.moments(), []
+        moments, values, aged_s = self.moments(), [], 0
         for begin, end, first, last in zip(moments, moments[1:], recorded, recorded[1:]):
             rises = name.endswith(("_total", "_count", "_bucket")) and None not in (first, last)
+            ages = name in AGES and first and last and last > first
             for at in range(begin, end, SCRAPE_S):
                 share = (at - begin) / (end - begin)
-                if is_scattered:
+                if name in AGES and first:
+                    values.append(first + aged_s + (at - begin if ages else 0))
+                elif is_scattered:
                     values.append(first + int((last - first) * share) if rises else first)
                 elif is_busy:
                     values.append(first + (last - first) * share if rises else first)
                 else:
                     values.append(first if share < 0.5 else last)
+            aged_s = aged_s + end - begin if ages else 0
         words = ["stale" if each is None else repr(float(each)) for each in values + recorded[-1:]]
         return " ".join(words)
 

@@ -143,6 +143,27 @@ def start_broker(service):
     service.connect()
 
 
+def cut_link(service):
+    for link in service.links:
+        link.refuse()
+        link.cut()
+
+
+def is_spooled_while_uploads_fail(service):
+    is_queued(service)
+    wait_until(lambda: not service.status("publisher")["stores"][0]["works"], TIMEOUT_S, "three failed uploads", 0.2)
+
+
+def repair_link(service):
+    for link in service.links:
+        link.accept()
+
+
+def is_forwarded(service):
+    passes(service)
+    wait_until(lambda: service.status("publisher")["spool"]["waiting"] == 0, TIMEOUT_S, "an empty spool", 0.05)
+
+
 def raise_alarm(service):
     """The worker publishes nothing itself, so only the connection for its hop is blocked."""
     worker = service.workers["ocr"]
@@ -310,6 +331,7 @@ class Incident:
     alerts: set = dataclasses.field(default_factory=set)  # all, without "Bellhop"
     filled: tuple = ()  # the queues with ready messages
     onset: dict = dataclasses.field(default_factory=dict)  # `message`, `problems` and `filled`, if they differ at first
+    patience_s: int = 0  # for so long, no alert may fire
     is_busy: bool = True
     is_scattered: bool = False
     disturbs_broker: bool = False
@@ -355,6 +377,11 @@ INCIDENTS = [
                  disturbs_broker=True, options=SHORT_WAITS),
         onset={**ONE_JOB, "problems": {"worker": {"blocked", "waiting"}}}),
     *also_sparse(Incident("healthy-hour")),
+    *also_sparse(Incident("healthy-hour-always-spooled", message=is_forwarded, options={"spools": True})),
+    Incident("link-is-cut", cut_link, is_spooled_while_uploads_fail, repair_link,
+             {"publisher": {"spooling", "spooled"}}, {"publisher": {"locked out"}},
+             r"SPOOLED +6 messages wait on disk for an upload of route 'scans'", {"SpoolWaits", "BrokerDown"},
+             patience_s=600, options={"spools": True, "store": {"retries": 0}, "waits": {"stalled_spool": 2000}}),
     *also_sparse(
         Incident("bucket-refuses-writes", bucket_answers("PUT", DENIED), is_nacked, repair_bucket,
                  {"publisher": {"not ready"}}, {"publisher": {"uploads fail"}},
@@ -503,9 +530,10 @@ def test_an_incident_causes_exactly_its_problems_and_alerts(incident, rehearsals
         # A sparse incident may show only with its second message, which comes in its middle.
         shows_at_once = incident.is_busy or incident.at_onset().problems
         counted_from_s = ONSET_S if shows_at_once else ONSET_S + HOUR.lasting_s / 2
-        assert min(each.first_s for each in alerts) <= counted_from_s + 600
+        first_s = min(each.first_s for each in alerts)
+        assert ONSET_S + incident.patience_s <= first_s <= counted_from_s + max(600, incident.patience_s + 90)
     for timeline in [HOUR, *BRIEF] if incident.is_busy else []:
         pages = [each for each in fired[timeline.lasting_s][incident.name] if each.is_page]
         assert {each.name for each in pages} <= incident.alerts
         assert all(each.first_s <= timeline.recovery_s + 60 for each in pages), "a page began after the recovery"
-        assert timeline.lasting_s > 60 or not pages
+        assert timeline.lasting_s > max(60, incident.patience_s) or not pages
