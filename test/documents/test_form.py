@@ -29,6 +29,7 @@ def test_an_example_of_a_configuration_is_good(page, text, tmp_path):
     for block in blocks(page, "yaml"):  # the files that it may include
         if named := re.match(r"# (\w+\.yaml)\n", block):
             (tmp_path / named[1]).write_text(block)
+    text = text.replace("/etc/bellhop/age-key", "age-key")
     if "${file:age-key" in text:  # the page has its reader make this pair
         (tmp_path / "age-key.pub").write_bytes(subprocess.check_output([binary(), "keygen", tmp_path / "age-key"]))
     file = tmp_path / "bellhop.yaml"
