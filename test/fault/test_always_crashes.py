@@ -63,7 +63,7 @@ def record_a_life(it, steps, disk):
         for crash, survives in CRASHES.items():
             states[disk.after(*survives)] = len(confirmed), f"{crash} {where}"
 
-    def on_step(call, link):
+    def on_step(call, link, _):
         time.sleep(0.02)  # so that a confirm that comes too early is counted before its flush
         with it.daemon.frozen():
             calls.append((call, link.readlink() if link.exists() else None))

@@ -13,13 +13,13 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-static void step(const char* call, int fd) {
+static void step(const char* call, int fd, const char* name) {
   struct sockaddr_un address = {.sun_family = AF_UNIX};
   snprintf(address.sun_path, sizeof address.sun_path, "%s", getenv("BELLHOP_TEST_STEPS"));
   const int test = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
-  char line[64];
+  char line[4200];
   if (connect(test, (struct sockaddr*)&address, sizeof address) == 0 &&
-      send(test, line, snprintf(line, sizeof line, "%s %d", call, fd), MSG_NOSIGNAL) > 0) {
+      send(test, line, snprintf(line, sizeof line, "%s %d %s", call, fd, name), MSG_NOSIGNAL) > 0) {
     while (read(test, line, 1) < 0 && errno == EINTR) {
     }
   }
@@ -36,12 +36,12 @@ long syscall(long number, ...) {
   for (int i = 0; i < 6; i++) word[i] = va_arg(rest, long);
   va_end(rest);
   for (long i = 0; number == SYS_io_submit && i < word[1]; i++)
-    step("flush", (int)((struct iocb**)word[2])[i]->aio_fildes);
+    step("flush", (int)((struct iocb**)word[2])[i]->aio_fildes, "");
   return real(number, word[0], word[1], word[2], word[3], word[4], word[5]);
 }
 
 int fsync(int fd) {
-  step("flush", fd);
+  step("flush", fd, "");
   return syscall(SYS_fsync, fd);
 }
 
@@ -50,12 +50,12 @@ int fdatasync(int fd) {
 }
 
 int linkat(int from_folder, const char* from, int to_folder, const char* to, int flags) {
-  step("link", to_folder);
+  step("link", to_folder, to);
   return syscall(SYS_linkat, from_folder, from, to_folder, to, flags);
 }
 
 int unlinkat(int folder, const char* name, int flags) {
-  step("unlink", folder);
+  step("unlink", folder, name);
   return syscall(SYS_unlinkat, folder, name, flags);
 }
 

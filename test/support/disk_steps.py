@@ -1,11 +1,11 @@
 """Stops a daemon before each flush, link and removal (disk_steps.c).
 
     steps = DiskSteps(tmp_path); daemon = bellhop(config, env=steps.env)
-    with steps.watched(daemon, lambda call, path: ...):      # "flush", "link" or "unlink"
+    with steps.watched(daemon, lambda call, path, name: ...):    # "flush", "link" or "unlink"
         ...
 
 The function runs in a thread of its own, for one step at a time. `path` is a link in /proc to the flushed file, or to
-the folder of the name.
+the folder of `name`.
 """
 
 import contextlib
@@ -27,12 +27,12 @@ class DiskSteps:
             with listener:
                 while True:
                     with listener.accept()[0] as step:
-                        said = step.recv(64).decode()
+                        said = step.recv(4200).decode()
                         if said == "end":
                             return
                         if said:
-                            call, fd = said.split()
-                            on_step(call, pathlib.Path(f"/proc/{daemon.pid}/fd/{fd}"))
+                            call, fd, name = said.split(" ", 2)
+                            on_step(call, pathlib.Path(f"/proc/{daemon.pid}/fd/{fd}"), name)
 
         listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         listener.bind(str(self._address))
