@@ -1,4 +1,5 @@
 """Four publishers in two libraries send 50,000 numbered messages. Twenty times the broker is killed, and every second time bellhop too.
+With `spool.when: always`, the store is also away whenever the broker is.
 Seeded: BELLHOP_TEST_SEED repeats the sizes and the places of the kills."""
 
 import collections
@@ -8,9 +9,12 @@ import subprocess
 import threading
 import time
 
+import pytest
+
 from programs import HERE, NODE_MODULES
 from support import amqp
 from support.admin import Admin
+from support.fallback import lose
 from support.publishing import KIB, publisher
 from support.rabbitmq import free_port, wait_until
 from support.spool import MARK
@@ -72,11 +76,12 @@ def body_of(number, size):
     return (word * (size // len(word) + 1))[:size]
 
 
-def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit, tmp_path, request):
+@pytest.mark.parametrize("when", ["outage", "always"])
+def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit, tmp_path, request, when):
     seed = os.environ.get("BELLHOP_TEST_SEED") or str(time.time_ns())
     print("BELLHOP_TEST_SEED =", seed)
     dice = random.Random(seed)
-    daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "spool": {"path": str(tmp_path / "spool")},
+    daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "spool": {"path": str(tmp_path / "spool"), "when": when},
                       "listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}", "users": {"guest": "guest"}}],
                       "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]})
     with amqp.connect(own_rabbit.address) as direct:
@@ -119,10 +124,12 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
     for number in range(ROUNDS):
         publish(250)
         own_rabbit.kill()
+        bring_back = lose(daemon.store_path) if when == "always" else lambda: None
         publish(200)
         if number % 4 == 1:
             kill_bellhop()
         own_rabbit.launch()
+        bring_back()
         publish(EACH_ROUND - 450)
         if number % 4 == 3:
             kill_bellhop()
@@ -150,4 +157,5 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
     for name, numbers in firsts.items():
         assert len(numbers) == ROUNDS * EACH_ROUND, f"{name}: lost"
         assert not [(at, number) for at, number in enumerate(numbers) if at != number][:5], f"{name}: out of order"
-    assert max(unmarked.values()) == 1 and marked > 10_000
+    assert max(unmarked.values()) == (1 if when == "outage" else 0) and marked > 10_000
+    assert list((tmp_path / "spool").glob("payloads/*")) == []
