@@ -66,7 +66,7 @@ set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
   "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)"
   "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections"
-  "fault/(client_leaves|no_ack_backlog|store_hangs|late_.*|federated_exchanges)" "s3/failed_waits")
+  "fault/(client_leaves|no_ack_backlog|store_hangs|late_.*|federated_exchanges)" "s3/(failed_waits|bad_link)")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients races fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)

@@ -80,6 +80,15 @@ class ThinLink:
         for device in "uplink", "downlink":
             run_in(self._router, f"tc qdisc replace dev {device} root {bucket}")
 
+    @contextlib.contextmanager
+    def silent(self):
+        """The router drops every packet, and tells nobody."""
+        run_in(self._router, "echo 0 >/proc/sys/net/ipv4/ip_forward")
+        try:
+            yield
+        finally:
+            run_in(self._router, "echo 1 >/proc/sys/net/ipv4/ip_forward")
+
     def site(self):
         """A context in which this thread's new sockets and processes belong to the site."""
         return entered(self._site)

@@ -1,0 +1,151 @@
+"""A site with `spool.when: always`, whose one link of 2 Mbit/s carries the broker and an encrypting bucket.
+
+The label `long` plays the whole scenario, with MinIO if that is installed. Other runs play the same incidents with
+shorter times and smaller attachments, and leave out the bound on a confirm's time."""
+
+import json
+import os
+import pathlib
+import time
+
+import pytest
+
+from bad_link_site import EVENTS, FILES, SECRET, Site
+from support import amqp, http
+from support.always import LARGE, Always, route
+from support.backlog import numbered, state
+from support.old_programs import program_of
+from support.rabbitmq import wait_until
+from support.s3 import S3rver
+from support.s3_installed import Minio
+from support.thin_link import ThinLink
+
+FULL_SIZE = bool(os.environ.get("BELLHOP_TEST_FULL_SIZE"))
+if FULL_SIZE:
+    ATTACHMENT_BYTES, ATTACHMENT_S, SPOOL_BYTES, SILENT_S, ALARM_S = 30_000_000, 180, "160MiB", 300, 45
+else:
+    ATTACHMENT_BYTES, ATTACHMENT_S, SPOOL_BYTES, SILENT_S, ALARM_S = 500_000, 12, "3MiB", 4, 2
+KBIT = 2000
+UPLOAD_S = ATTACHMENT_BYTES / (KBIT * 125)
+EXTRA_BYTES = max(ATTACHMENT_BYTES // 5, 200_000)  # of an attachment that an incident needs
+
+
+def test_a_publisher_is_confirmed_during_an_alarm(spooling, own_rabbit, tmp_path):
+    it = Always(spooling, tmp_path, {"http": {"enabled": True, "publish": [""]}})
+    own_rabbit.block()
+    try:
+        it.send(it.events, *numbered(20), LARGE)
+        assert http.Door(it.daemon.socket).post(f"/v1/queues/{it.events}", b"by http").status == 202
+        it.up.client.channel().declare(it.events, durable=True)
+        assert state(it.daemon)["waiting"] == 22
+    finally:
+        own_rabbit.unblock()
+    it.expect(it.events, *numbered(20), LARGE, b"by http")
+    it.wait_drained()
+
+
+def publish_for(site, seconds):
+    time.sleep(seconds)
+    site.wait_for_events(10)
+    site.assert_no_plaintext()
+
+
+def kill_in_a_body(site):
+    def is_writing():
+        links = pathlib.Path(f"/proc/{site.daemon.pid}/fd").iterdir()
+        return any(os.path.realpath(link).startswith(f"{site.spool}/payloads/#") for link in links)
+
+    with site.attaching, amqp.connect(site.daemon.socket) as client:
+        frames = client.channel().publish_frames("", FILES, SECRET * 30_000)
+        client.send_raw(b"".join(frames[:-1]))
+        wait_until(is_writing, what="an unfinished local payload")
+        site.assert_no_plaintext()
+        site.kill()
+
+
+def kill_after_a_confirm(site):
+    assert site.attach(EXTRA_BYTES) == "confirmed"
+    site.kill()
+
+
+def kill_in_an_upload(site):
+    if not FULL_SIZE:
+        site.link.shape(KBIT // 8)  # or the upload could end before a busy machine has killed bellhop
+    assert site.attach(EXTRA_BYTES) == "confirmed"
+    goal = site.link.carried_bytes("up") + EXTRA_BYTES // 4
+    wait_until(lambda: site.link.carried_bytes("up") > goal, 60 + UPLOAD_S, "an upload under way", pause_s=0.1)
+    site.kill()
+    assert site.local()
+    site.link.shape(KBIT)
+
+
+def kill_before_a_local_file_goes(site):
+    restarts = len(site.restarts)
+
+    def on_step(call, _, name):
+        if call == "unlink" and name.endswith(".age") and name in site.local() and len(site.restarts) == restarts:
+            site.kill()
+
+    with site.steps.watched(site.daemon, on_step):
+        assert site.attach(EXTRA_BYTES) != "refused"
+        wait_until(lambda: len(site.restarts) > restarts, 60 + 3 * UPLOAD_S, "the end of an upload", pause_s=0.1)
+    assert site.local()
+
+
+def rename_the_attachments_route(site):
+    assert site.attach(EXTRA_BYTES) == "confirmed"
+    with site.attaching:
+        config = json.loads(site.daemon.config_path.read_text())
+        site.daemon.config_path.write_text(json.dumps({**config, "routes": [route(EVENTS, EVENTS),
+                                                                            route("renamed", FILES)]}))
+        site.daemon.reconfigure()
+        site.files_route = "renamed"
+
+
+def fill_the_spool(site):
+    outcomes = (site.attach(ATTACHMENT_BYTES) for _ in range(20))
+    assert next((each for each in outcomes if each != "confirmed"), None) == "refused"
+    site.daemon.wait_log("above 80 % of spool.max_bytes")
+    publish_for(site, 0)
+
+
+def play(site):
+    with site.publishing(ATTACHMENT_BYTES, ATTACHMENT_S):
+        publish_for(site, UPLOAD_S / 8)
+        with site.link.silent():
+            publish_for(site, SILENT_S)
+        wait_until(lambda: state(site.daemon)["waiting"] <= len(site.local()) + 10, 300, "the events' backlog to end")
+        site.node.block()
+        publish_for(site, ALARM_S)
+        site.node.unblock()
+        for kill in (kill_in_a_body, kill_after_a_confirm, kill_in_an_upload, kill_before_a_local_file_goes):
+            kill(site)
+            site.start()
+        rename_the_attachments_route(site)
+        fill_the_spool(site)
+    wait_until(lambda: state(site.daemon)["waiting"] == 0, 60 + 8 * UPLOAD_S, "an empty spool", pause_s=0.5)
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can shape a link")
+def test_every_confirmed_message_arrives_and_no_event_waits(bellhop, own_rabbit, tmp_path):
+    (tmp_path / "bucket").mkdir()
+    server = Minio if FULL_SIZE and Minio.is_installed() else S3rver
+    with server(tmp_path / "bucket") as bucket, ThinLink(KBIT) as link:
+        site = Site(bellhop, own_rabbit, bucket, link, tmp_path, SPOOL_BYTES)
+        with site.watching():
+            play(site)
+            wait_until(lambda: site.counts()["lost"] == 0, 60, "every confirmed message", pause_s=0.5)
+        counts = site.counts()
+        print(type(bucket).__name__, counts, f"{link.carried_bytes('up')} bytes went up the link")
+        assert [counts[each] for each in ("lost", "damaged", "out of order", "refused events")] == [0] * 4, counts
+        assert not FULL_SIZE or counts["slowest event, s"] <= 3, counts
+        assert (state(site.daemon)["set_aside"], site.local()) == (0, [])
+        site.daemon.sigterm()
+        assert site.daemon.wait() == 0
+        if FULL_SIZE:
+            site.config["spool"].pop("when")
+            with link.site():
+                old = bellhop(site.config, program=program_of("15909c5a", "BELLHOP_TEST_15909C5A_BIN"))
+            assert state(old)["waiting"] == 0
+        # A probe takes up to a second.
+        assert [each for each in site.unready + site.errors if not site.is_in_restart(each[0], each[0] + 1)] == []
