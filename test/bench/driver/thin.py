@@ -21,7 +21,9 @@ from support.thin_link import ThinLink  # noqa: E402
 
 KBIT, BODY_BYTES, PAIRS_MAX = 1000, 30_000_000, 3
 # Each has more keys of the store, and more sections of the file. In those, {folder} is an empty folder.
-CONFIGURATIONS = {"defaults": ("", ""), "timeout: 10s": (", timeout: 10s", "")}
+CONFIGURATIONS = {"defaults": ("", ""), "timeout: 10s": (", timeout: 10s", ""),
+                  "spool.when: always": ("", "spool: { path: {folder}, when: always }\n"
+                                             "routes: [{ name: all, match: { exchange: '' }, durability: spool }]\n")}
 
 
 def bare_upload(bench, link, endpoint, body):
