@@ -11,7 +11,7 @@ namespace bellhop {
 
 class PayloadFolder {
  public:
-  explicit PayloadFolder(const std::string& spool_path) : path_(spool_path + "/payloads") {}
+  explicit PayloadFolder(const std::string& spool_path) : path_(spool_path + "/local-payloads") {}
 
   const std::string& path() const { return path_; }
   // Makes it if it is missing, so that it survives a power cut.

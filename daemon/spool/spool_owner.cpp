@@ -15,7 +15,7 @@ namespace {
 
 // The folder may hold other things too, such as a volume's lost+found, or an export.
 bool is_name_of_spool(const std::string& name) {
-  return name == spool_lock_name || name == "payloads" ||
+  return name == spool_lock_name || name == "local-payloads" ||
          (name.starts_with("messages-") && !name.ends_with(".damaged"));
 }
 

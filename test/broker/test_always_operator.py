@@ -168,7 +168,8 @@ def test_show_and_export_read_an_encrypted_local_payload(cut_off, tmp_path):
     first = listed(daemon)[0]
     assert first["payload_bytes"] == len(LARGE)
     shown = command(daemon, "show", str(first["id"])).stdout
-    assert str(tmp_path / "spool" / "payloads") in shown and "an attachment an" in shown and "retention" not in shown
+    assert str(tmp_path / "spool" / "local-payloads") in shown
+    assert "an attachment an" in shown and "retention" not in shown
     for folder in "running", "stopped":
         command(daemon, "export", "--to", tmp_path / folder)
         assert [each.read_bytes() for each in sorted((tmp_path / folder).glob("*.payload"))] == [
@@ -186,7 +187,7 @@ def test_show_and_export_read_an_encrypted_local_payload(cut_off, tmp_path):
 def test_a_lost_local_payload_is_reported_and_retry_and_drop_work(cut_off, tmp_path):
     daemon = cut_off()
     first = str(listed(daemon)[0]["id"])
-    [place] = re.findall(r"/\S+/payloads/\S+", command(daemon, "show", first).stdout)
+    [place] = re.findall(r"/\S+/local-payloads/\S+", command(daemon, "show", first).stdout)
     os.rename(place, tmp_path / "moved")
     wait_until(lambda: state(daemon)["set_aside"] == 1, TIMEOUT_S, "the set-aside message")
     [aside] = listed(daemon, "--set-aside")
@@ -198,20 +199,20 @@ def test_a_lost_local_payload_is_reported_and_retry_and_drop_work(cut_off, tmp_p
     command(daemon, "retry")
     wait_for(daemon, set_aside=0, waiting_for_upload=3)
     command(daemon, "drop", "--waiting")
-    assert list((tmp_path / "spool" / "payloads").iterdir()) == []
+    assert list((tmp_path / "spool" / "local-payloads").iterdir()) == []
 
 
 def test_a_sweep_asks_no_store_for_a_local_payload(cut_off, tmp_path):
     daemon = cut_off()
     daemon.sigterm()
     assert daemon.wait(TIMEOUT_S) == 0
-    local = sorted((tmp_path / "spool" / "payloads").iterdir())
+    local = sorted((tmp_path / "spool" / "local-payloads").iterdir())
     (tmp_path / "claims").mkdir()
     shutil.copy(local[0], tmp_path / "claims")  # no message names this object of the store
     os.utime(tmp_path / "claims" / local[0].name, (0, 0))
     done = run_cli("sweep", "claims", "--older-than", "1d", "-c", daemon.config_path)
     assert done.returncode == 0 and not (tmp_path / "claims" / local[0].name).exists(), done
-    assert len(local) == 2 and sorted((tmp_path / "spool" / "payloads").iterdir()) == local
+    assert len(local) == 2 and sorted((tmp_path / "spool" / "local-payloads").iterdir()) == local
 
 
 def run_with(config, folder, *words):
@@ -245,7 +246,7 @@ def doctor(config, folder):
 
 
 def test_doctor_tries_the_folder_of_the_local_payloads(rabbit, tmp_path):
-    config, folder = always(tmp_path, rabbit.url, {"max_bytes": "1MiB"}), tmp_path / "spool" / "payloads"
+    config, folder = always(tmp_path, rabbit.url, {"max_bytes": "1MiB"}), tmp_path / "spool" / "local-payloads"
 
     def results():
         return [result for text, result in doctor(config, tmp_path).items() if str(folder) in text]

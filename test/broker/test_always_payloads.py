@@ -34,7 +34,7 @@ def directory(path, **keys):
 def open_payloads(it):
     def is_payload(fd):
         try:
-            return os.readlink(f"/proc/{it.daemon.pid}/fd/{fd}").startswith(f"{it.path}/payloads/")
+            return os.readlink(f"/proc/{it.daemon.pid}/fd/{fd}").startswith(f"{it.path}/local-payloads/")
         except FileNotFoundError:
             return False
 
@@ -58,7 +58,8 @@ def test_a_payload_waits_for_its_store_as_that_would_keep_it(always, tmp_path, m
     bring_back = lose(it.store)
     it.send(it.files, body, body)
     it.daemon.wait_log("spooled payloads are not uploaded")
-    assert [packing.unpack((it.path / "payloads" / name).read_bytes(), marks, key) for name in it.local()] == [body] * 2
+    files = [it.path / "local-payloads" / name for name in it.local()]
+    assert [packing.unpack(file.read_bytes(), marks, key) for file in files] == [body] * 2
     assert bool(files_with(b"customer", it.daemon, it.path)) == (marks == "")
     assert it.direct.count(it.files) == 0
     bring_back()
@@ -244,7 +245,7 @@ def test_a_start_removes_only_the_files_that_no_message_names(always):
     it.daemon.kill()
     named = it.local()
     for orphan in ("11111111-2222-4333-8444-555555555555", ".unfinished"):
-        (it.path / "payloads" / orphan).write_bytes(OTHER)
+        (it.path / "local-payloads" / orphan).write_bytes(OTHER)
     it.restart()
     assert it.local() == named
     bring_back()
@@ -272,7 +273,7 @@ def test_a_damaged_payload_is_set_aside(always, content):
     bring_back = lose(it.store)
     it.send(it.files, LARGE, b"behind")
     it.daemon.kill()
-    [file] = (it.path / "payloads").iterdir()
+    [file] = (it.path / "local-payloads").iterdir()
     file.unlink() if content is None else file.write_bytes(content)
     bring_back()
     it.restart()
@@ -385,3 +386,12 @@ def test_sigterm_does_not_wait_for_a_store_that_is_away(always):
     bring_back()
     it.expect(it.files, LARGE, b"behind")
     it.wait_drained()
+
+
+def test_a_start_leaves_a_store_inside_the_spools_folder_alone(spooling, tmp_path):
+    it = spooling()
+    store = it.path / "payloads"
+    store.mkdir()
+    (store / "0f8fad5b-d9cb-469f-a165-70867728950e").write_bytes(OTHER)
+    it.daemon.restart()
+    assert [file.read_bytes() for file in store.iterdir()] == [OTHER]

@@ -158,11 +158,11 @@ def test_after_a_first_run_as_root_the_advice_lets_the_service_start(host, advis
     assert "runs as root" not in it.start().log[begin:]
 
 
-@pytest.mark.parametrize("path", ["lock", "messages-7.db", "payloads", "payloads/ab/one"])
+@pytest.mark.parametrize("path", ["lock", "messages-7.db", "local-payloads", "local-payloads/ab/one"])
 def test_one_file_of_roots_anywhere_in_the_spool_is_named(host, path):
     it = host()
     real = it.folder / "a disk's folder"
-    (real / "payloads/ab").mkdir(parents=True)
+    (real / "local-payloads/ab").mkdir(parents=True)
     it.spool.symlink_to(real)
     (real / path).touch()
     for each in real, *real.rglob("*"):

@@ -62,5 +62,6 @@ def test_the_site_publishes_through_a_cut_link(bellhop, rabbit, name, tmp_path):
             for link, expected in (to_broker, b"an event"), (to_bucket, ATTACHMENT):
                 link.accept()
                 assert channel.deliver(timeout=TIMEOUT_S).body == expected
-        wait_until(lambda: state(daemon)["bytes"] == 0 and not any((site / "spool/payloads").iterdir()), TIMEOUT_S,
+        wait_until(lambda: state(daemon)["bytes"] == 0 and not any((site / "spool/local-payloads").iterdir()),
+                   TIMEOUT_S,
                    "an empty spool")

@@ -94,7 +94,7 @@ def test_each_confirmed_message_arrives_once_and_no_file_stays(spooling, tmp_pat
     it = Always(spooling, tmp_path, store=packing.settings(key, "~age"), env=steps.env)
     it.key = key
     it.broker_leaves()
-    folders = [it.path, it.path / "payloads", it.store]
+    folders = [it.path, it.path / "local-payloads", it.store]
     with contextlib.ExitStack() as files:
         states, calls = record_a_life(it, steps, Disk(folders, files))
     assert {("link", folders[1]), ("flush", folders[1]), ("link", it.store), ("flush", it.store),

@@ -32,7 +32,7 @@ ROUTES = [route("events", "spooled.#"), route("files", "files.#")]
 
 def local_payloads(spool_path):
     """The names of all files in the folder, also of unfinished ones."""
-    return sorted(os.listdir(spool_path / "payloads"))
+    return sorted(os.listdir(spool_path / "local-payloads"))
 
 
 def files_with(word, daemon, *folders):
