@@ -94,3 +94,22 @@ def test_a_spooling_publish_passes_the_waiting_one_and_ends_its_wait(it):
     it.broker_returns()
     assert it.take(1)[0].body == b"spooled"
     assert bodies(it.direct, it.plain) == []
+
+
+def test_a_repeated_declaration_passes_the_waiting_publish(spooling):
+    it = spooling()
+    it.publisher().channel.declare(it.plain, durable=True)
+    up = during_outage(it).publisher(confirm=False)
+    for body in b"first", b"second":
+        up.channel.declare(it.plain, durable=True)
+        up.channel.publish("", it.plain, body)
+    it.broker_returns()
+    assert [each.body for each in it.take(2, it.plain)] == [b"first", b"second"]
+
+
+def test_another_request_ends_the_wait_with_an_error(it):
+    with it.daemon.impatient():
+        up = publisher_that_waits(it)
+        up.channel.send("queue.purge", queue=it.plain)
+        up.channel.expect_close(541)
+    wait_for_drops(it, 1)
