@@ -80,16 +80,20 @@ def kill_in_an_upload(site):
 
 
 def kill_before_a_local_file_goes(site):
-    restarts = len(site.restarts)
+    going = []
 
+    # The store also removes a hidden file, with which it has probed its folder.
     def on_step(call, _, name):
-        if call == "unlink" and name.endswith(".age") and name in site.local() and len(site.restarts) == restarts:
+        if call == "unlink" and not going and not name.startswith(".") and name in site.local():
             site.kill()
+            going.append(name)
 
     with site.steps.watched(site.daemon, on_step):
         assert site.attach(EXTRA_BYTES) != "refused"
-        wait_until(lambda: len(site.restarts) > restarts, 60 + 3 * UPLOAD_S, "the end of an upload", pause_s=0.1)
-    assert site.local()
+        wait_until(lambda: going, 60 + 3 * UPLOAD_S, "the end of an upload", pause_s=0.1)
+    stored = (site.spool / "payloads" / going[0]).read_bytes()
+    is_uploaded = any(site.bucket.get(name) == stored for name in site.bucket.names())  # pytest would print the bytes
+    assert is_uploaded
 
 
 def rename_the_attachments_route(site):
