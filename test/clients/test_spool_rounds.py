@@ -158,4 +158,4 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
         assert len(numbers) == ROUNDS * EACH_ROUND, f"{name}: lost"
         assert not [(at, number) for at, number in enumerate(numbers) if at != number][:5], f"{name}: out of order"
     assert max(unmarked.values()) == (1 if when == "outage" else 0) and marked > 10_000
-    assert list((tmp_path / "spool").glob("payloads/*")) == []
+    assert list((tmp_path / "spool").glob("local-payloads/*")) == []

@@ -53,7 +53,7 @@ def publish_for(site, seconds):
 def kill_in_a_body(site):
     def is_writing():
         links = pathlib.Path(f"/proc/{site.daemon.pid}/fd").iterdir()
-        return any(os.path.realpath(link).startswith(f"{site.spool}/payloads/#") for link in links)
+        return any(os.path.realpath(link).startswith(f"{site.spool}/local-payloads/#") for link in links)
 
     with site.attaching, amqp.connect(site.daemon.socket) as client:
         frames = client.channel().publish_frames("", FILES, SECRET * 30_000)
