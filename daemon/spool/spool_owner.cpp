@@ -13,10 +13,10 @@ namespace bellhop {
 
 namespace {
 
-// The folder may hold other things too, such as a volume's lost+found, or an export.
+// The folder may hold other things too, such as a volume's lost+found, an export, or a copy of a database.
 bool is_name_of_spool(const std::string& name) {
   return name == spool_lock_name || name == "local-payloads" ||
-         (name.starts_with("messages-") && !name.ends_with(".damaged"));
+         (name.starts_with("messages-") && (name.ends_with(".db") || name.ends_with(".db-wal")));
 }
 
 // "PATH belongs to ...", or empty if `uid` can use it. A payload is only read and removed.

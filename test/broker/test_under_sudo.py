@@ -178,6 +178,8 @@ def test_one_file_of_roots_anywhere_in_the_spool_is_named(host, path):
 def test_roots_other_files_in_the_spools_folder_do_no_harm(host):
     it = host()
     (it.spool / "lost+found").mkdir(mode=0o700, parents=True)
+    (it.spool / "payloads").mkdir(mode=0o700)
+    (it.spool / "messages-1.db.bak").touch(mode=0o644)
     os.chown(it.spool, SERVICE, SERVICE)
     assert complaints(it.as_service("doctor", "--json"), "spool") == []
     it.start()
