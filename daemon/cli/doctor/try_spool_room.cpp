@@ -15,13 +15,11 @@ namespace bellhop {
 
 namespace {
 
-// With the payloads in its subfolder. 0 if the folder is missing.
+// Without its subfolders. 0 if the folder is missing.
 uint64_t bytes_of_files_in(const std::string& folder) {
   uint64_t sum = 0;
   std::error_code error;
-  constexpr auto options = std::filesystem::directory_options::skip_permission_denied;  // lost+found
-  for (std::filesystem::recursive_directory_iterator at(folder, options, error), end; !error && at != end;
-       at.increment(error)) {
+  for (std::filesystem::directory_iterator at(folder, error), end; !error && at != end; at.increment(error)) {
     std::error_code size_error;
     const uint64_t bytes = at->file_size(size_error);
     if (!size_error) sum += bytes;
