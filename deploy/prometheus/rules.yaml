@@ -432,6 +432,9 @@ groups:
           last_over_time(bellhop_spool_stored_messages{id!=""}[1d]) > 0
           and topk by (id) (1, last_over_time(bellhop:spool:scraped_at[1d]))
           unless on (id) bellhop_spool_stored_messages
+          unless ignoring (id) (last_over_time(bellhop_spool_always[1d]) == 1
+          and last_over_time(bellhop_spool_oldest_seconds[1d]) < 5
+          and last_over_time(bellhop_spool_set_aside_messages[1d]) == 0)
         for: 10m
         labels: { severity: ticket }
         annotations:

@@ -562,6 +562,22 @@ tests:
         eval_time: 13m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolGone", alertstate="firing", id="gone", instance="a", severity="ticket"}', value: 1 }]
 
+  - name: BellhopSpoolGone, not for the messages that a spool in constant use had just taken
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_stored_messages{instance="a", id="flowing"}', values: "3x4 stale" }
+      - { series: 'bellhop_spool_always{instance="a"}', values: "1x4 stale" }
+      - { series: 'bellhop_spool_oldest_seconds{instance="a"}', values: "0x4 stale" }
+      - { series: 'bellhop_spool_set_aside_messages{instance="a"}', values: "0x4 stale" }
+      - { series: 'bellhop_spool_stored_messages{instance="b", id="behind"}', values: "3x4 stale" }
+      - { series: 'bellhop_spool_always{instance="b"}', values: "1x4 stale" }
+      - { series: 'bellhop_spool_oldest_seconds{instance="b"}', values: "20x4 stale" }
+      - { series: 'bellhop_spool_set_aside_messages{instance="b"}', values: "0x4 stale" }
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 13m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolGone", alertstate="firing", id="behind", instance="b", severity="ticket"}', value: 1 }]
+
   - name: BellhopSpoolFails
     interval: 30s
     input_series:
