@@ -13,6 +13,8 @@ constexpr size_t calm_periods_min = 4, wide_link_places = 16;
 }  // namespace
 
 void Uplink::note_delivery(uint64_t now_ms, uint64_t bytes, const SendQueue& queue) {
+  // The path may have become longer meanwhile, which must not look like a queue.
+  if (now_ms > moving_until_ms_ + thin_memory_ms) round_trip_us_min_ = UINT32_MAX;
   if (!period_) period_ = Period{.began_ms = now_ms};
   period_->bytes += bytes;
   moving_until_ms_ = now_ms + 2 * uplink_period_ms;

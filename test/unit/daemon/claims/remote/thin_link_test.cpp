@@ -16,7 +16,6 @@ struct SizedBody : RequestBody {
 // It has no retries, and has seen a fast store.
 struct LinkRig {
   static constexpr uint64_t part_bytes = 5000000;
-  static constexpr uint32_t empty_round_trip_ms = 100;
 
   LinkRig() {
     for (int i = 0; i < 20; ++i) start(part_bytes);
@@ -62,6 +61,7 @@ struct LinkRig {
     REQUIRE(network->running.size() == 1);
   }
 
+  uint32_t empty_round_trip_ms = 100;
   size_t nacks = 0;
   std::unique_ptr<S3Dialect> dialect = fake::dialect();
   fake::Network* network = new fake::Network;
@@ -143,4 +143,15 @@ TEST_CASE_METHOD(LinkRig, "a write that has stopped is repeated early, unless th
   carry(2000, 600, queue_ms);
   network->pass(2000);
   CHECK(network->attempts == attempts);
+}
+
+TEST_CASE_METHOD(LinkRig, "a path that has become longer during a pause is not taken for full", "[remote]") {
+  start_parts(1);
+  carry(1200, 125, 0);
+  succeed();
+  network->pass(40000);
+  empty_round_trip_ms = 250;
+  start_parts(6);
+  carry(3000, 125, 0);
+  CHECK(network->running.size() == 6);
 }
