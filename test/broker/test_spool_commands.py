@@ -163,7 +163,7 @@ def test_a_second_bellhop_does_not_start(start):
 def test_a_newer_format_is_left_alone(start, path):
     write_spool(path, FOUR)
     database = sqlite3.connect(path / "messages-1.db")
-    database.execute("PRAGMA user_version = 2")
+    database.execute("PRAGMA user_version = 3")
     database.close()
     before = (path / "messages-1.db").read_bytes()
     done = run_cli("run", "--config", start(start=False).config_path)

@@ -19,6 +19,7 @@ EVALUATION_S = 30
 
 def expanded(expr):
     """The expression with each recorded series replaced by its definition, so that it needs no loaded rules."""
+    expr = re.sub(r"(\bbellhop:[\w:]+\[\w+)\]", r"\1:]", expr)  # a range of an expression is a subquery
     return re.sub(r"\bbellhop:[\w:]+", lambda name: f"({expanded(RECORDS[name[0]])})", expr)
 
 
