@@ -409,6 +409,7 @@ std::optional<Frame> Standby::on_side_frame(const Frame& frame, uint32_t number)
   if (owner == nullptr) return {};
   if (number != 0 && number != method::basic_return) {
     transactions_.on_side_method(*owner, frame.payload);
+    may_await_reply_ = true;
     return {};
   }
   Buffer& copy = taken_answers_.emplace_back();
@@ -464,6 +465,7 @@ bool Standby::on_reply(StandbyChannel& channel) {
 void Standby::gain_broker(Outbox& to_broker) {
   BELLHOP_ASSERT(state_.to_broker == nullptr, "a standby has one broker at a time");
   state_.to_broker = &to_broker;
+  may_await_reply_ = true;
   state_.lost_ms = std::min(state_.lost_ms, state_.host.now_ms());
   declarations_.note_repeated();
   if (state_.is_ending) return;
@@ -516,12 +518,21 @@ void Standby::take_over_requests(StandbyChannel& channel) {
 }
 
 bool Standby::holds_up_spooling_client() {
-  return has_kept() || (uses_spool() && oldest_request_ms());
+  return has_kept() || (uses_spool() && awaits_reply());
+}
+
+// The standby's own requests count too.
+bool Standby::awaits_reply() {
+  const auto has_request = [](const auto& each) {
+    return !each.second.broker.requests.empty() || each.second.phase == StandbyChannel::Phase::relay_closing;
+  };
+  may_await_reply_ = may_await_reply_ && std::ranges::any_of(channels_.all(), has_request);
+  return may_await_reply_;
 }
 
 std::optional<uint64_t> Standby::oldest_request_ms() {
   std::optional<uint64_t> oldest_ms;
-  if (!may_await_reply_) return oldest_ms;
+  if (!awaits_reply()) return oldest_ms;
   const auto note = [&oldest_ms](uint64_t at_ms) { oldest_ms = std::min(at_ms, oldest_ms.value_or(at_ms)); };
   // Memory would tell a monitor that the queue is empty, so only a publisher's question for a queue counts.
   const auto counts = [this](const StandbyChannel::Request& each) {
@@ -534,7 +545,6 @@ std::optional<uint64_t> Standby::oldest_request_ms() {
     if (first != requests.end()) note(first->asked_ms);
     if (channel.phase == StandbyChannel::Phase::relay_closing) note(channel.broker.close_asked_ms);
   }
-  may_await_reply_ = oldest_ms.has_value();
   return oldest_ms;
 }
 

@@ -110,6 +110,7 @@ class Standby {
   std::optional<proto::Frame> on_side_frame(const proto::Frame& frame, uint32_t number);
   bool on_broker_method(StandbyChannel& channel, const proto::Frame& frame, uint32_t number);
   bool on_reply(StandbyChannel& channel);
+  bool awaits_reply();
   bool can_answer(const StandbyChannel& channel, const StandbyChannel::Request& request) const;
   void take_over_requests(StandbyChannel& channel);
   bool may_precede_consumer(const StandbyChannel& channel, const proto::TopologyMethod& declaration,

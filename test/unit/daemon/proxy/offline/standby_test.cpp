@@ -610,7 +610,14 @@ TEST_CASE("standby: a link is worth giving up only for a spooling client that wo
   CHECK(!rig.standby->has_kept_all());
   rig.broker(ack(1, 2, true));
   CHECK(!rig.standby->holds_up_spooling_client());
-  rig.relay(GENERATE(prefetch(1, 1), close(1, 200, "bye")));
+  SECTION("a request of its own") {
+    rig.relay(GENERATE(prefetch(1, 1), close(1, 200, "bye")));
+  }
+  SECTION("the reopening of its channel") {
+    rig.standby->lose_broker(true);
+    CHECK(!rig.standby->holds_up_spooling_client());
+    rig.gain_broker();
+  }
   CHECK(rig.standby->holds_up_spooling_client());
 }
 
