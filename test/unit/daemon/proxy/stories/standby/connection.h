@@ -72,7 +72,7 @@ class LibraryConnection {
       const auto topology = proto::decode_topology_method(request.payload);
       channel.awaited = topology ? topology->reply() : method_of(request) + 1;
       channel.on_reply = on_reply;
-      if (method_of(request) == proto::method::channel_close) channel.record->close_asked_ms = clock_.now_ms;
+      channel.record->asked_ms = clock_.now_ms;
       send(frame);
     });
   }
@@ -188,6 +188,7 @@ class LibraryConnection {
       on_channel_close(channel, proto::decode_close(frame.payload).value());
     } else if (number == channel.awaited) {
       channel.awaited = 0;
+      if (channel.record->close_code == 0) channel.record->asked_ms = never;
       if (const OnReply on_reply = std::exchange(channel.on_reply, {})) on_reply(frame);
     } else if (number != method::basic_return) {
       clock_.expect(false, record.name + " gets '" + shown(frame.raw) + "' out of turn");

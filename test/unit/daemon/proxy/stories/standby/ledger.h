@@ -248,7 +248,7 @@ class Ledger {
     // No outage of a story lasts as long as a patient publish waits, so only its client can end that wait.
     const ConnectionRecord& connection = *channel.connection;
     const uint64_t impatient_ms =
-        std::min({connection.spools_from_ms, connection.close_asked_ms, channel.close_asked_ms});
+        std::min({connection.spools_from_ms, connection.close_asked_ms, channel.asked_ms});
     if (impatient_ms == never || impatient_ms + connect_timeout_ms > channel.ended_ms) return {};
     expect(connection.spools_from_ms != never || channel.close_code != 0 ||
                connection.was_closed_by_bellhop || connection.was_killed,

@@ -43,7 +43,8 @@ struct PublishRecord;
 struct ChannelRecord {
   ConnectionRecord* connection;
   std::vector<PublishRecord*> publishes{};
-  uint64_t close_asked_ms = never, ended_ms = never;
+  uint64_t asked_ms = never;  // of the request that was unanswered when it was closed
+  uint64_t ended_ms = never;
   uint64_t last_ack_ms = 0;
   uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
   size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker
