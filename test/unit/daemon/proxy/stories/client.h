@@ -102,10 +102,13 @@ class Client {
   std::function<void(const proto::Frame&)> on_blocked = [](const proto::Frame&) {};  // or unblocked
   std::string_view channel_limit_excuse;  // not empty: bellhop may have to use a channel that the user lacks
   uint16_t provoked_code = 0;             // of the connection.close that its protocol error deserves
+  bool outlives_broker = false;           // its session has a standby
   bool has_paused = false;                // its reading, so it may have missed a channel.close
 
  private:
-  uint64_t left_broker_ms() const { return peer() != nullptr ? peer()->ended_ms : UINT64_MAX; }
+  uint64_t left_broker_ms() const {
+    return peer() != nullptr && !outlives_broker ? peer()->ended_ms : UINT64_MAX;
+  }
   void on_frame(const proto::Frame& frame) {
     const uint32_t number = method_of(frame);
     if (has_left_) {

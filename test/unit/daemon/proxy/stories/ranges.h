@@ -18,7 +18,8 @@ inline constexpr std::array ranges{
     Range{1, 30, play_story},
     Range{second_range_first_seed, 12, play_story},
     Range{third_range_first_seed, 18, play_story},
-    Range{standby_range_first_seed, 25, play_standby_story},
+    Range{standby_range_first_seed, 17, play_standby_story},
+    Range{always_range_first_seed, 8, play_standby_story},
 };
 
 inline const Range& range_of(uint64_t seed) {

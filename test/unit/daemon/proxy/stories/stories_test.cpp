@@ -5,7 +5,7 @@
 //   BELLHOP_TEST_STORIES=N+K     the same, but it skips the first K seeds of each range
 //   BELLHOP_TEST_STORIES=M-N     the seeds M to N
 //   BELLHOP_TEST_TOLERATED=N     pass, with a warning, if at most N stories fail that are not listed; in the
-//                                standby's range, any seed with a listed symptom then counts as listed
+//                                standby's ranges, any seed with a listed symptom then counts as listed
 //   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
 //   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
 #include <spdlog/spdlog.h>
@@ -69,9 +69,7 @@ std::map<uint64_t, std::string> listed_seeds() {
 // Only the standby's symptoms each stand for one fault. In another range, "job 1 is lost" has many causes.
 bool has_known_symptom(const std::map<uint64_t, std::string>& listed, uint64_t seed,
                        const std::string& fault) {
-  const auto is_standbys = [](uint64_t each) {
-    return range_of(each).first_seed == standby_range_first_seed;
-  };
+  const auto is_standbys = [](uint64_t each) { return each >= standby_range_first_seed; };
   return is_standbys(seed) && std::ranges::any_of(listed, [&](const auto& each) {
            return is_standbys(each.first) && each.second == fault;
          });

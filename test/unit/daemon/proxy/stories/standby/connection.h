@@ -50,6 +50,7 @@ class LibraryConnection {
                  [this] { end(); }},
                 Message::frame_bytes_max, heeds_blocked ? blocked_capability() : Buffer()) {
     client_.provoked_code = proto::reply::connection_forced;  // on_close() judges it
+    client_.outlives_broker = true;
     if (!heeds_blocked) return;
     client_.on_blocked = [this](const proto::Frame& frame) {
       is_blocked_ = method_of(frame) == proto::method::connection_blocked;
@@ -71,7 +72,13 @@ class LibraryConnection {
       const proto::Frame request = proto::whole_frame(frame);
       const auto topology = proto::decode_topology_method(request.payload);
       channel.awaited = topology ? topology->reply() : method_of(request) + 1;
-      channel.on_reply = on_reply;
+      const bool is_known = !topology || stage_.topology.was_heard(*topology);
+      channel.on_reply = [this, on_reply, topology, is_known,
+                          asked_ms = written_ms()](const proto::Frame& reply) {
+        if (is_known) stage_.ledger.on_reply(record, asked_ms);
+        if (topology) stage_.topology.note_heard(*topology);
+        if (on_reply) on_reply(reply);
+      };
       channel.record->asked_ms = clock_.now_ms;
       send(frame);
     });
@@ -223,6 +230,8 @@ class LibraryConnection {
   // bellhop reads no more once it has decided to close, but first it awaits the spool's answers.
   void on_close(std::string_view text) {
     record.was_closed_by_bellhop = true;
+    clock_.expect(text.find("has not answered a request") == std::string_view::npos,
+                  record.name + " loses its connection for a slow reply");
     const Broker::Peer* const link = stage_.ledger.last_link(record);
     const uint64_t left_ms = link != nullptr ? link->wire->closed_ms() : 0;
     const bool is_for_lost_link =
@@ -244,6 +253,7 @@ class LibraryConnection {
     record.ended_ms = clock_.now_ms;
     record.was_killed = stage_.sidecar.killed_ms(connected_ms_, clock_.now_ms) != never;
     record.was_drained = was_drained();
+    if (is_closing_) stage_.ledger.on_reply(record, std::max(record.close_asked_ms, written_ms_));
     for (Channel& channel : channels) channel.record->ended_ms = clock_.now_ms;
     calls_.on_end();
   }

@@ -23,7 +23,7 @@ class SimpleForwarder {
   void plan_round() {
     if (is_planned_) return;
     const size_t count = has_broker() ? std::min(batch_max, spool_.waiting.size()) : 0;
-    spool_.pacer.turn(count != 0, clock_.now_ms);
+    spool_.pacer.turn(count != 0 && !ledger_.is_always, clock_.now_ms);
     if (!has_broker()) spool_.flows_until_ms = 0;
     const bool owes = spool_.broker_memory().owes("/");
     if (spool_.waiting.empty() && !owes) return release_soon();
@@ -50,7 +50,7 @@ class SimpleForwarder {
     memory.note_made("/", owed);
   }
   void forward(size_t count) {
-    spool_.flows_until_ms = clock_.now_ms + ConfirmPacer::wait_ms_max;
+    if (!ledger_.is_always) spool_.flows_until_ms = clock_.now_ms + ConfirmPacer::wait_ms_max;
     for (size_t at = 0; at < count; ++at) {
       const Message& message = spool_.waiting[at];
       const std::string queue = topology_.queue_of(message);

@@ -41,8 +41,20 @@ class Ledger {
   void on_append(PublishRecord& publish) {
     expect(publish.spools != Spools::no, publish, "enters the spool, which is not for it");
     expect(!std::exchange(publish.was_appended, true), publish, "enters the spool twice");
-    expect(publish.begun_ms < recovered_ms, publish, "is spooled long after the last incident");
+    expect(is_always || publish.begun_ms < recovered_ms, publish, "is spooled long after the last incident");
+    const ConnectionRecord& connection = *publish.channel->connection;
+    if (is_served_by_disk(connection) && clock_.now_ms > publish.whole_ms + turn_ms() &&
+        !is_behind_upload(publish, never, clock_.now_ms - turn_ms())) {
+      // The refusal closes the channel, and the client hears of that as of a reply.
+      publish.channel->is_refused ? on_reply(connection, publish.whole_ms)
+                                  : expect(false, publish, "waits on its way to the disk");
+    }
     expect(!has_waited_for_dead_link(publish), publish, "waits too long for a link that drops its packets");
+  }
+  void on_spool_answer(PublishRecord& publish) {
+    publish.spool_answered_ms = publish.channel->connection->spool_answered_ms = clock_.now_ms;
+    if (publish.mode == Mode::plain && (publish.met_full_spool || publish.met_failed_flush))
+      publish.channel->is_refused = publish.channel->connection->has_refused_channel = true;
   }
   // `link` is null for the forwarder.
   void on_routed(const Message& message, const std::string& queue, const Broker::Peer* link) {
@@ -60,8 +72,11 @@ class Ledger {
     // forgotten.
     const bool is_unpromised = link == nullptr && publish.channel->connection->has_long_declaration &&
                                publish.outcome != Outcome::acked;
-    expect(publish.queue == Topology::no_queue || publish.met_full_queue ||
-               excuses_loss(clock_, message.came_late, manual::unconfirmed_losses) ||
+    const bool is_expected = publish.queue == Topology::no_queue || publish.met_full_queue;
+    clock_.expect(is_expected || is_unpromised || !is_always || link != nullptr ||
+                      !publish.channel->connection->has_long_declaration,
+                  symptom::forgotten_declaration);
+    expect(is_expected || excuses_loss(clock_, message.came_late, manual::unconfirmed_losses) ||
                excuses_loss(clock_, is_unpromised, manual::spool_passed_by),
            publish, "finds no queue, although its publisher has declared one");
   }
@@ -81,11 +96,25 @@ class Ledger {
     clock_.note(publish.id + (is_ack ? " is confirmed" : " is nacked"));
     publish.outcome = is_ack ? Outcome::acked : Outcome::nacked;
     publish.outcome_ms = clock_.now_ms;
+    if (is_always && publish.spools == Spools::yes) {
+      expect(publish.spool_answered_ms != never, publish, "has an outcome that is not the spool's");
+      expect(!is_served_by_disk(*publish.channel->connection) ||
+                 clock_.now_ms <= publish.channel->connection->spool_answered_ms + turn_ms(),
+             publish, "waits for its outcome after the spool has answered");
+    }
     if (!is_ack) return expect(may_be_nacked(publish), publish, "is nacked without a reason");
     expect(publish.is_safe() || (publish.queue == Topology::no_queue && publish.met_no_queue &&
                                  publish.is_returned == publish.is_mandatory),
            publish, "is confirmed, but neither the broker nor the spool has it");
     if (publish.in_spool == InSpool::waiting) confirmed_backlog_.push_back(&publish);
+  }
+  // Of a request that memory can answer, or of the connection's close. It stands behind earlier publishes.
+  void on_reply(const ConnectionRecord& connection, uint64_t asked_ms) {
+    if (!is_served_by_disk(connection) ||
+        clock_.now_ms <= std::max(asked_ms, connection.spool_answered_ms) + request_wait_ms + turn_ms())
+      return;
+    clock_.expect(!connection.has_refused_channel, symptom::slow_refusal);
+    clock_.expect(false, connection.name + " waits too long for a reply that needs no broker");
   }
   void on_committed(PublishRecord& publish) {
     publish.outcome = Outcome::committed;
@@ -115,6 +144,8 @@ class Ledger {
     }
   }
 
+  bool is_always = false;  // spool.when
+  bool has_drain = false;
   Outages outages;
   std::vector<uint64_t> kills_ms;
   uint64_t recovered_ms = never;  // from then on, confirms must come from the broker
@@ -123,6 +154,12 @@ class Ledger {
   std::map<std::string, const PublishRecord*> acks;
 
  private:
+  // For the client's wire and the session's timer. A drain also rests before it closes.
+  uint64_t turn_ms() const { return 10 + (has_drain ? Lifecycle::rest_ms : 0); }
+  // No state of the broker may make it wait.
+  bool is_served_by_disk(const ConnectionRecord& connection) const {
+    return is_always && !connection.may_need_broker;
+  }
   void expect(bool holds, const PublishRecord& publish, const char* otherwise) {
     if (!holds) clock_.expect(false, publish.id + " " + otherwise);
   }
@@ -139,6 +176,7 @@ class Ledger {
                (message.is_mandatory == publish.is_mandatory || publish.queue == Topology::step_queue ||
                 message.came_late),
            publish, "has changed on its way");
+    expect(!is_always || link == nullptr || publish.spools != Spools::yes, publish, "passes the spool by");
     if (link != nullptr && !link->is_late()) publish.channel->passed_count = publish.number;
     return publish;
   }

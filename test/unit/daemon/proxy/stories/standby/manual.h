@@ -26,5 +26,9 @@ inline constexpr const char* unread_in_drain =
     "a drain drops the first publishes of a channel without confirms, beside a channel that has them";
 inline constexpr const char* unread_at_loss =
     "a drain that loses its broker drops unread publishes of a spooling route";
+inline constexpr const char* slow_refusal =
+    "with spool.when: always, a client waits for the broker behind the spool's refusal of a publish";
+inline constexpr const char* forgotten_declaration =
+    "with spool.when: always, a confirmed message is lost because the spool has not kept its declaration";
 
 }  // namespace bellhop::test::model::spooling::symptom

@@ -62,6 +62,7 @@ class MemorySpool final : public Spool, public SpoolLane {
       clock_.note("  spool: " + publish.id + (is_full ? " finds no room" : " is appended"));
       ledger_.on_append(publish);
       publish.met_full_spool = is_full;
+      if (is_full) ledger_.on_spool_answer(publish);
       if (!is_full) publish.in_spool = PublishRecord::InSpool::writing;
     }
     if (is_full) return write.answer(Error{spool_is_full});
@@ -107,6 +108,7 @@ class MemorySpool final : public Spool, public SpoolLane {
       PublishRecord& publish = ledger_.of(message);
       clock_.note("  spool: " + publish.id + (fails ? " meets a failed flush" : " is flushed"));
       publish.met_failed_flush = fails;
+      ledger_.on_spool_answer(publish);
       publish.in_spool = is_written ? PublishRecord::InSpool::waiting : PublishRecord::InSpool::no;
       if (is_written) waiting.push_back(std::move(message));
     }

@@ -7,6 +7,7 @@ namespace bellhop::test::model::spooling {
 
 inline constexpr uint64_t never = UINT64_MAX;
 inline constexpr uint64_t connect_timeout_ms = 1000;
+inline constexpr uint64_t request_wait_ms = 2000;  // with `spool.when: always`
 inline constexpr size_t claim_threshold_bytes = 200;
 
 class Outages {
@@ -29,9 +30,11 @@ struct ConnectionRecord {
   uint64_t ended_ms = never;
   uint64_t unread_from_ms = never;  // bellhop had decided to close it
   uint64_t close_asked_ms = never;
+  uint64_t spool_answered_ms = 0;   // for its latest publish
   uint64_t spools_from_ms = never;  // its first publish on a spooling route
   bool was_killed = false, was_drained = false;
   bool was_closed_by_bellhop = false;
+  bool has_refused_channel = false;
   bool may_need_broker = false;       // for a request, or for a publish that the spool does not take
   bool has_long_declaration = false;  // which bellhop does not remember
   bool has_answered_channel = false;  // with confirms or transactions
@@ -46,6 +49,7 @@ struct ChannelRecord {
   uint64_t asked_ms = never;  // of the request that was unanswered when it was closed
   uint64_t ended_ms = never;
   uint64_t last_ack_ms = 0;
+  bool is_refused = false;     // the spool has refused a publish without confirms
   uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
   size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker
   size_t arrived_counts[2]{};  // likewise up to the last first copy: of other routes, and of spooling ones
@@ -78,7 +82,7 @@ struct PublishRecord {
 
   bool may_stay_unread = false;  // by back-pressure, or behind a start whose exchange bellhop asks for
   Outcome outcome = Outcome::none;
-  uint64_t outcome_ms = never;
+  uint64_t spool_answered_ms = never, outcome_ms = never;
   InSpool in_spool = InSpool::no;
   std::vector<Arrival> arrivals{};
   bool was_appended = false, met_full_spool = false, met_failed_flush = false;

@@ -22,6 +22,7 @@ struct Habits {
   bool is_brief = false;           // it connects for each burst
   bool declares_later = false;     // a second queue for its orders, before some burst
   bool has_chores = false;         // other methods follow its bursts
+  bool renews_channels = false;    // after each burst, and it may declare again
   bool halts = false;              // inside some of its publishes
   bool heeds_blocked = false, declares_without_wait = false, has_inner_exchange = false;
   bool has_exclusive_queue = false, has_auto_delete_queue = false, has_long_declaration = false;
@@ -62,6 +63,7 @@ class Service {
         channel.steps.emplace_back([this, &channel] { publish(channel, any_way()); });
       if (habits_.channels[at] == Mode::transactions) end_transaction(channel, !clock_.one_in(4));
       if (habits_.has_chores && !is_finishing_ && clock_.one_in(2)) do_chore(channel);
+      if (habits_.renews_channels && !is_finishing_) replace(channel);
     }
     connection()->run();
   }

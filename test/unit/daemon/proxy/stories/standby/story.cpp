@@ -13,6 +13,7 @@ namespace spooling {
 class StandbyStory {
  public:
   explicit StandbyStory(uint64_t seed) : clock(seed) {
+    ledger_.is_always = seed >= always_range_first_seed;
     simulated_epoch_ms = &clock.now_ms;
     choose_setting();
     choose_incidents();
@@ -98,7 +99,7 @@ class StandbyStory {
                                                  : incidents_.back().to_ms + clock.below(1000);
       const uint64_t for_ms =
           clock.one_in(2) ? 20 + clock.below(800) : connect_timeout_ms + clock.below(2500);
-      const bool is_outage = incidents_.empty() ? !clock.one_in(10) : clock.one_in(2);
+      const bool is_outage = incidents_.empty() && !ledger_.is_always ? !clock.one_in(10) : clock.one_in(2);
       incidents_.push_back(
           {from_ms, from_ms + (is_outage ? plan_outage(from_ms, for_ms) : plan_other(from_ms, for_ms))});
       calm_ms_ = std::max(calm_ms_, incidents_.back().to_ms);
@@ -110,11 +111,13 @@ class StandbyStory {
       for_ms = 0;
       at(from_ms, "the broker's connections are cut",
          [this] { broker_.cut([](const auto&) { return true; }); });
-    } else if (has("the broker falls silent", 4)) {
+    } else if (has("the broker falls silent", ledger_.is_always ? 2 : 4)) {
       // Otherwise a proxy's kernel acknowledges the packets, and only the heartbeats can tell.
       const bool drops_packets = has("the network drops packets", 2);
-      if (!drops_packets) heartbeat_s_ = 1;
-      for_ms += clock.below(drops_packets ? 10'000 : 2000);
+      const bool is_long =
+          drops_packets || (ledger_.is_always && has("no heartbeat tells of a silent broker", 2));
+      if (!is_long) heartbeat_s_ = 1;
+      for_ms += clock.below(is_long ? 10'000 : 2000);
       at(from_ms, drops_packets ? "the network drops packets" : "the broker falls silent",
          [this, for_ms, drops_packets] {
            for (const Broker::Peer& peer : broker_.peers()) {
@@ -135,6 +138,8 @@ class StandbyStory {
     return for_ms;
   }
   uint64_t plan_other(uint64_t from_ms, uint64_t for_ms) {
+    if (ledger_.is_always && has("the link is full", 3))
+      return plan_full_link(from_ms, request_wait_ms + for_ms);
     if (has("the sidecar is killed", 4)) {
       at(from_ms, "the sidecar is killed", [this] {
         spool_->crash();
@@ -144,6 +149,7 @@ class StandbyStory {
     }
     if (has("the sidecar is drained", 3)) {
       at(from_ms, "the sidecar gets SIGTERM", [this] { sidecar_->sigterm(); });
+      ledger_.has_drain = true;
       calm_ms_ = std::max(calm_ms_, from_ms + drain_timeout_ms);
       return 200;
     }
@@ -154,6 +160,22 @@ class StandbyStory {
     }
     trait_names.insert("the broker has an alarm");
     at(from_ms, "the broker has an alarm", [this, for_ms] { broker_.raise_alarm(for_ms); });
+    return for_ms;
+  }
+  // The broker gets all that was written, but late. That excuses nothing, unless it keeps a session from
+  // rejoining after an outage.
+  uint64_t plan_full_link(uint64_t from_ms, uint64_t for_ms) {
+    at(from_ms, "the link is full", [this, for_ms] {
+      if (ledger_.outages.overlap(clock.now_ms, clock.now_ms))
+        ledger_.outages.add(clock.now_ms, clock.now_ms + for_ms);
+      for (const Broker::Peer& peer : broker_.peers()) {
+        if (peer.state != Broker::Peer::State::open) continue;
+        peer.wire->pause_reading();
+        clock.after(for_ms, [&peer] {
+          if (!peer.is_blocked) peer.wire->resume_reading();
+        });
+      }
+    });
     return for_ms;
   }
   // Mostly one at which an incident begins or ends.
@@ -212,6 +234,12 @@ class StandbyStory {
     habits.declares_without_wait = has("declarations with no-wait", 6);
     habits.has_inner_exchange = has("a binding between exchanges", 6);
     habits.has_exclusive_queue = has("an exclusive queue", 15);
+    if (ledger_.is_always && has("a publisher only spools", 2)) {
+      habits.ways = {Way::order};
+      std::ranges::replace(habits.channels, Mode::transactions, Mode::confirms);
+      habits.has_chores = habits.declares_later = habits.has_exclusive_queue = false;
+    }
+    habits.renews_channels = ledger_.is_always && !habits.has_chores && has("a channel for each burst", 3);
     Cast& cast = add(std::move(habits), 3 + clock.below(4));
     if (has("a publisher comes late", 8)) cast.begins_ms = some_moment_ms();
   }
@@ -279,14 +307,15 @@ class StandbyStory {
         fmt::format(
             "broker: {{ url: 'amqp://user:secret@localhost', heartbeat: {}s, connect_timeout: {}ms }}\n"
             "limits: {{ inflight_bytes: 2MiB, drain_timeout: {}ms }}\n"
-            "spool: {{ path: /spool }}\n"
+            "spool: {{ path: /spool{} }}\n"
             "stores: {{ bucket: {{ type: filesystem, path: /bucket, retention: 30d }} }}\n"
             "claim_check: {{ store: bucket, threshold: {} }}\n"
             "routes:\n"
             "- {{ name: orders, match: {{ exchange: orders }}, durability: spool }}\n"
             "- {{ name: bulk, match: {{ exchange: bulk }}, durability: spool, claim_check: {{ enabled: false "
             "}} }}\n",
-            heartbeat_s_, connect_timeout_ms, drain_timeout_ms, claim_threshold_bytes) +
+            heartbeat_s_, connect_timeout_ms, drain_timeout_ms, ledger_.is_always ? ", when: always" : "",
+            claim_threshold_bytes) +
             (has_starts
                  ? "- { name: s, match: { exchange: starts }, durability: spool, slip: { pipeline: s } }\n"
                    "pipelines: { s: { steps: [letters] } }\n"

@@ -10,6 +10,8 @@
 namespace bellhop::test::model {
 
 inline constexpr uint64_t standby_range_first_seed = 30'000'001;
+// These have `spool.when: always`, and a few traits of their own.
+inline constexpr uint64_t always_range_first_seed = 40'000'001;
 
 // Like play_story().
 PlayedStory play_standby_story(uint64_t seed, const StoryOptions& options);

@@ -57,6 +57,9 @@ class Topology {
   void note_removed(proto::TopologyMethod removal, std::string fault) {
     removals_.emplace_back(std::move(removal), std::move(fault));
   }
+  void note_heard(const proto::TopologyMethod& method) { heard_.insert(method.payload); }
+  // Some client has had a reply to it, so the standby must remember it.
+  bool was_heard(const proto::TopologyMethod& method) const { return heard_.contains(method.payload); }
   bool has_exclusive(const std::string& queue) const {
     return owners_.contains(queue) && owners_.at(queue)->state == Broker::Peer::State::open;
   }
@@ -141,6 +144,7 @@ class Topology {
   std::vector<proto::TopologyMethod> made_;
   std::map<Buffer, uint64_t> made_ms_;              // the last time, by the method's payload
   std::map<Buffer, const ConnectionRecord*> owed_;  // likewise
+  std::set<Buffer> heard_;
   std::map<std::string, const Broker::Peer*> owners_, cancels_;
   std::vector<std::pair<proto::TopologyMethod, std::string>> removals_;
 };
