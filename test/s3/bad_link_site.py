@@ -43,6 +43,11 @@ class Publish:
     outcome: typing.Optional[str] = None  # "confirmed", "refused" or "cut off"
 
 
+def routes(attachments_name):
+    """The last one takes all other publishes. Readiness would otherwise depend on the bucket."""
+    return [route(attachments_name, FILES), {"name": EVENTS, "durability": "spool"}]
+
+
 def body_of(message_id, size):
     """An attachment does not compress, and has SECRET in each 4 KiB."""
     chance = random.Random(message_id)
@@ -119,7 +124,7 @@ class Site:
         self.config = {"broker": {"url": f"amqp://{link.across(node.port)}", "username": "guest", "password": "guest"},
                        "stores": {"archive": store}, "http": {"enabled": True, "publish": [""]},
                        "spool": {"path": str(self.spool), "when": "always", "max_bytes": max_bytes},
-                       "routes": [route(EVENTS, EVENTS), route(FILES, FILES)]}
+                       "routes": routes(FILES)}
         with link.site():
             self.daemon = bellhop(self.config, env={**self.steps.env, "TMPDIR": str(self.scratch)})
         self.admin = Admin(self.daemon.admin_socket)

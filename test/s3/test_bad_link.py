@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-from bad_link_site import EVENTS, FILES, SECRET, Site
+from bad_link_site import FILES, SECRET, Site, routes
 from support import amqp, http
-from support.always import LARGE, Always, route
+from support.always import LARGE, Always
 from support.backlog import numbered, state
 from support.old_programs import program_of
 from support.rabbitmq import wait_until
@@ -100,8 +100,7 @@ def rename_the_attachments_route(site):
     assert site.attach(EXTRA_BYTES) == "confirmed"
     with site.attaching:
         config = json.loads(site.daemon.config_path.read_text())
-        site.daemon.config_path.write_text(json.dumps({**config, "routes": [route(EVENTS, EVENTS),
-                                                                            route("renamed", FILES)]}))
+        site.daemon.config_path.write_text(json.dumps({**config, "routes": routes("renamed")}))
         site.daemon.reconfigure()
         site.files_route = "renamed"
 
