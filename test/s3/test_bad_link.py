@@ -91,7 +91,7 @@ def kill_before_a_local_file_goes(site):
     with site.steps.watched(site.daemon, on_step):
         assert site.attach(EXTRA_BYTES) != "refused"
         wait_until(lambda: going, 60 + 3 * UPLOAD_S, "the end of an upload", pause_s=0.1)
-    stored = (site.spool / "payloads" / going[0]).read_bytes()
+    stored = (site.spool / "local-payloads" / going[0]).read_bytes()
     is_uploaded = any(site.bucket.get(name) == stored for name in site.bucket.names())  # pytest would print the bytes
     assert is_uploaded
 
