@@ -200,7 +200,7 @@ bool PrivateChannel::on_content(const proto::Frame& frame) {
   if (frame.type == proto::frame_header) {
     const auto header = proto::decode_content_header(frame.payload);
     content_rest_bytes_ = header ? header.value().body_bytes : 0;
-    if (header && content_ == Content::returned) on_return(header.value().text(proto::message_id));
+    if (header && content_ == Content::returned) on_return(header.value());
   } else if (frame.type == proto::frame_body && frame.payload.size() <= content_rest_bytes_) {
     content_rest_bytes_ -= frame.payload.size();
   } else {
@@ -211,14 +211,25 @@ bool PrivateChannel::on_content(const proto::Frame& frame) {
 }
 
 // A return carries no tag: it belongs to the earliest item in flight that looks like it. Items that look
-// alike share their fate.
-void PrivateChannel::on_return(std::string_view message_id) {
+// alike share their fate, unless their headers route them. The broker may have changed the headers, for
+// example by removing BCC, so they only decide between such items.
+void PrivateChannel::on_return(const proto::ContentHeader& header) {
+  const std::string_view message_id = header.text(proto::message_id);
+  Item* earliest = nullptr;
   for (Item& item : in_flight_) {
     if (item.returned || item.asks || !may_return_as(item.frames, return_exchange_, return_key_, message_id))
       continue;
-    item.returned = return_;
-    if (!item.shares_returns) return;
+    if (item.shares_returns) {
+      item.returned = return_;
+      continue;
+    }
+    const auto own = proto::decode_content_header(proto::header_in(item.frames)).value();
+    const bool is_same =
+        !item.is_told_by_headers || std::ranges::equal(own.header_fields(), header.header_fields());
+    if (is_same || earliest == nullptr) earliest = &item;
+    if (is_same) break;
   }
+  if (earliest != nullptr) earliest->returned = return_;
 }
 
 void PrivateChannel::settle(uint64_t tag, bool multiple, bool nack) {

@@ -18,6 +18,7 @@
 
 #include "daemon/broker/declarations.h"
 #include "proto/bytes.h"
+#include "proto/content_header.h"
 #include "proto/frame.h"
 #include "proto/method.h"
 
@@ -42,6 +43,8 @@ class PrivateChannel {
     bool asks = false;
     // A return counts for every such item in flight that looks like it, not just for the earliest.
     bool shares_returns = false;
+    // Otherwise: among those that look like a return, one with its very headers comes before the earliest.
+    bool is_told_by_headers = false;
     // When set, called before the item is sent: what was posted earlier may have changed where it goes.
     std::function<void(Item&)> prepare;
     // If set: when the item comes back unroutable, this queue is declared and the item
@@ -88,7 +91,7 @@ class PrivateChannel {
   void answered(proto::QueueCounts counts = {});
   bool on_content(const proto::Frame& frame);
   void settle(uint64_t tag, bool multiple, bool nack);
-  void on_return(std::string_view message_id);
+  void on_return(const proto::ContentHeader& header);
   void on_close(const proto::Frame& frame);
 
   const uint16_t id_;

@@ -241,9 +241,10 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
 
   // A return has no tag, so it counts for all messages under way that look alike, and each is sent again.
   // Where returns are likely they go one at a time, so that none is sent twice for another's sake. A message
-  // that may be discarded is not worth that wait, so its return counts only for the earliest.
+  // that may be discarded is not worth that wait, so its return counts for only one.
   PrivateChannel::Item item;
   Flying flying = flying_of(waiting);
+  item.is_told_by_headers = true;
   item.shares_returns = flying.needs_queue || flying.has_way;
   if ((flying.needs_queue || (flying.has_way && has_had_return_)) && returnable_.contains(flying.looks))
     return Step::waits;

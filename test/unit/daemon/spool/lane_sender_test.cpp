@@ -109,10 +109,10 @@ struct Rig {
   }
   void ack_all() { ack(last_tag - hidden_tags, true); }
   void nack_all() { nack(last_tag - hidden_tags, true); }
-  void give_back(uint64_t tag, const std::string& key = "key") {
+  void give_back(uint64_t tag, const std::string& key = "key", const Buffer& header = publish("").header) {
     Buffer frames;
     proto::put_return(frames, publishing, {312, "NO_ROUTE", "orders", key});
-    proto::put_frame(frames, proto::frame_header, publishing, publish("").header);
+    proto::put_frame(frames, proto::frame_header, publishing, header);
     hear(frames);
     ack(tag);
   }
@@ -564,6 +564,27 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
   CHECK(rig.sender->is_done());
   CHECK(rig.lane.without_queue == 0);
   CHECK(rig.spool->state().discarded == discarded_count);
+}
+
+TEST_CASE("a return counts for the plain message that has its headers", "[spool][forwarder]") {
+  Rig rig;
+  rig.send_first();
+  // A headers exchange routes only the first of them.
+  std::vector<SpooledPublish> twins{publish("a"), publish("b")};
+  for (SpooledPublish& each : twins) {
+    Buffer fields;
+    proto::put_field(fields, "kind", as_text(each.body));
+    store_u16(each.header.data() + 12, 0x2000);  // the flag of the headers
+    put_longstr(each.header, as_text(fields));
+  }
+  REQUIRE(append(rig.lane, twins));
+  rig.sender->look_again();
+  CHECK(rig.run() == Texts{"a", "b"});
+  store_u64(twins[1].header.data() + 4, 0);  // the rig returns no body
+  rig.give_back(2, "key", twins[1].header);
+  rig.ack(1);
+  rig.run();
+  CHECK(rig.waiting() == Texts{"b"});
 }
 
 TEST_CASE("after the grace a returned plain message is discarded at once, and counted",
