@@ -107,12 +107,15 @@ class ProblemList {
            texts_of(file, "problems")});
   }
 
-  // Without an older connection, the check of the broker says it.
-  void add_lockout(const Json& broker) {
+  // Without an older connection, the check of the broker says it. With `spool.when: always` the publishers go
+  // on, and a link that has just fallen silent looks the same.
+  void add_lockout(const Json& status) {
+    const Json& broker = status.at("broker");
+    const bool always_spools = status.contains("spool") && text_of(status.at("spool"), "when") == "always";
     const std::string cause = text_of(broker, "lockout"), reason = text_of(broker, "lockout_reason");
     if (cause.empty() || broker.at("up") != true) return;
-    ListedProblem problem{"locked out", critical, "broker", "new connections fail, because " + cause,
-                          "bellhop doctor"};
+    ListedProblem problem{"locked out", always_spools ? warning : critical, "broker",
+                          "new connections fail, because " + cause, "bellhop doctor"};
     if (!reason.empty()) problem.details.push_back(reason);
     add(problem);
   }
@@ -647,7 +650,7 @@ class ProblemList {
 nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) {
   ProblemList list;
   list.add_readiness(status);
-  list.add_lockout(status.at("broker"));
+  list.add_lockout(status);
   list.add_refusals(status);
   list.add_waits(status);
   if (status.contains("spool")) list.add_spool(status.at("spool"));
