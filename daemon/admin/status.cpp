@@ -302,7 +302,7 @@ Json http(const config::Http& config, const HttpMeter& meter, const HttpWorkers:
           {"requests", requests}};
 }
 
-Json spool(const AdminSources& sources) {
+Json spool(const AdminSources& sources, bool with_texts) {
   const SpoolState state = sources.spool();
   const uint64_t stalled_ms = fixed_wait_ms("stalled_spool", 600'000);  // as in BellhopSpoolWaits
   Json vhosts = Json::array(), uploads = Json::array();
@@ -314,7 +314,8 @@ Json spool(const AdminSources& sources) {
                       {"forwarded", each.forwarded},
                       {"waiting_for_broker", each.waiting - each.waiting_for_upload},
                       {"stalled_seconds", each.stalled_ms / 1000},
-                      {"stalled", each.stalled_ms > stalled_ms}});
+                      {"stalled", each.stalled_ms > stalled_ms},
+                      {"obstacle", text_or_hint(each.obstacle, with_texts)}});
   for (const SpoolUploads& each : state.uploads) {
     waiting_for_upload += each.waiting;
     uploads.push_back({{"vhost", each.vhost},
@@ -422,7 +423,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["timed_out_consumers"] = what_is_waited_for(Wait::For::consumer);
   out["parked"] = by_name(totals.parked, park_reason_names);
   out["http"] = http(sources.config()->http, meter.http(), sources.http_workers());
-  if (sources.spool) out["spool"] = spool(sources);
+  if (sources.spool) out["spool"] = spool(sources, with_texts);
   out["sessions"] = sessions(meter);
   Json ended = Json::object();
   for (size_t i = 0; i < session_end_names.size(); ++i) {

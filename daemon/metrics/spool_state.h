@@ -21,6 +21,7 @@ struct SpoolCounts {
   uint64_t forwarded = 0;           // since bellhop's start
   uint64_t waiting_for_upload = 0;  // of `waiting`; the others wait for the broker
   uint64_t stalled_ms = 0;          // for so long none of those others has gone on
+  std::string obstacle = {};        // why not, if the forwarder knows; it may name hosts and users
 };
 
 // One route's upload queue: messages with a local payload, and the route's later ones.

@@ -164,9 +164,9 @@ class ProblemList {
             "channels, set `on_timeout: close_connection`"}});
   }
 
-  void add_spool(const Json& spool) {
+  void add_spool(const Json& spool, bool is_broker_up) {
     if (text_of(spool, "when") == "always") {
-      add_stalled_spool(spool);
+      add_stalled_spool(spool, is_broker_up);
     } else if (const uint64_t waiting = number_of(spool, "waiting"); waiting != 0) {
       add({"spooled", error, "spool",
            fmt::format("{} on disk for the broker, the oldest for {} s; the log says why",
@@ -513,7 +513,7 @@ class ProblemList {
 
   // With `spool.when: always` a backlog is normal, as long as it drains. Nothing else then explains why
   // BellhopSpoolFills fires, or why payloads are refused while the spool is still ready.
-  void add_stalled_spool(const Json& spool) {
+  void add_stalled_spool(const Json& spool, bool is_broker_up) {
     const auto add_stalled = [this](const Json& queue, const char* count_key, const std::string& vhost,
                                     const std::string& awaited) {
       if (!queue.value("stalled", false)) return;
@@ -523,8 +523,12 @@ class ProblemList {
                        vhost == "/" ? "" : " in vhost " + vhost, number_of(queue, "stalled_seconds")),
            "bellhop spool list"});
     };
-    for (const Json& each : list_of(spool, "vhosts"))
+    for (const Json& each : list_of(spool, "vhosts")) {
       add_stalled(each, "waiting_for_broker", text_of(each, "name"), "the broker");
+      // No publisher hears of an alarm, a missing exchange or a missing permission.
+      if (const std::string obstacle = text_of(each, "obstacle"); !obstacle.empty() && is_broker_up)
+        add({"spooling", warning, "spool", "messages are not forwarded: " + obstacle, "bellhop spool list"});
+    }
     for (const Json& each : list_of(spool, "uploads"))
       add_stalled(each, "waiting", text_of(each, "vhost"),
                   "an upload of route '" + text_of(each, "route") + "'");
@@ -653,7 +657,7 @@ nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) 
   list.add_lockout(status);
   list.add_refusals(status);
   list.add_waits(status);
-  if (status.contains("spool")) list.add_spool(status.at("spool"));
+  if (status.contains("spool")) list.add_spool(status.at("spool"), status.at("broker").at("up") == true);
   if (status.contains("depths")) list.add_depths(status.at("depths"));
   list.add_refused_declarations(status);
   list.add_forbidden_publishes(status);

@@ -235,6 +235,17 @@ bool DiskLane::set_aside_older(uint64_t age_ms_max) {
   return is_done && set_aside_count > before;
 }
 
+void DiskLane::note_obstacle(std::string reason) {
+  const std::lock_guard<std::mutex> lock(obstacle_mutex_);
+  obstacle_ = std::move(reason);
+  obstacle_ms_ = now_ms();
+}
+
+std::string DiskLane::obstacle() const {
+  const std::lock_guard<std::mutex> lock(obstacle_mutex_);
+  return waiting != 0 && obstacle_ms_ >= progress_ms ? obstacle_ : std::string();
+}
+
 void DiskLane::notify_watcher() {
   const std::lock_guard<std::mutex> lock(shared_.watcher_mutex);
   if (const auto& watcher = parent != nullptr ? shared_.upload_watcher : shared_.watcher) watcher(*this);

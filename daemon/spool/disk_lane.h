@@ -110,6 +110,10 @@ class DiskLane final : public SpoolLane {
   // Sets aside up to 1,000 messages that have waited longer. Waits for the disk if there are any. True: it
   // did, and there may be more.
   bool set_aside_older(uint64_t age_ms_max);
+  // From the forwarder: why messages do not go on. obstacle() gives that until one does, and is empty
+  // otherwise.
+  void note_obstacle(std::string reason);
+  std::string obstacle() const;
   // The spool's time (spool_clock.h).
   uint64_t now_ms() const { return shared_.clock->now_ms(); }
 
@@ -150,6 +154,9 @@ class DiskLane final : public SpoolLane {
   std::atomic<uint64_t> overtaken_{0}, overtaken_revision_{0};
   std::atomic<bool> is_catching_up_{false};
   std::atomic<uint64_t> waiting_uploads_{0}, set_aside_uploads_{0};  // the messages of its upload queues
+  mutable std::mutex obstacle_mutex_;
+  std::string obstacle_;      // under that lock
+  uint64_t obstacle_ms_ = 0;  // likewise
   // The spool's thread.
   Change total_;
   uint64_t none_waits_to_id_ = 0;

@@ -209,6 +209,7 @@ SpoolState DiskSpool::state() const {
     const uint64_t stalled_ms = now - std::min<uint64_t>(now, lane->progress_ms);
     if (lane->parent == nullptr) {
       counts.stalled_ms = stalled_ms;
+      counts.obstacle = lane->obstacle();
       continue;
     }
     counts.waiting_for_upload += waiting;

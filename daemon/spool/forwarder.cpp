@@ -23,13 +23,15 @@ constexpr uint64_t idle_ms_max = 5000;         // then the connection is closed
 constexpr uint64_t leaving_ms_max = 30'000;
 constexpr std::chrono::seconds close_wait{1};
 constexpr const char* trouble = "spool not forwarded";
+constexpr const char* blocked_reason = "the broker blocks publishers (a memory or disk alarm)";
 
 uint64_t now_ms() {
   const auto now = std::chrono::steady_clock::now().time_since_epoch();
   return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
 }
 
-void tell_waiting(const DiskLane& lane, const std::string& reason) {
+void tell_waiting(DiskLane& lane, const std::string& reason) {
+  lane.note_obstacle(reason);
   tell_trouble(trouble, lane.vhost, "spool is not forwarded, messages wait",
                {{"vhost", lane.vhost}, {"waiting", lane.waiting.load()}, {"reason", reason}});
 }
@@ -152,10 +154,12 @@ Result<void> Forwarder::serve(BrokerClient& connection, const config::Broker& at
     }
     const bool is_blocked = connection.is_blocked();
     Result<uint64_t> wait_ms = blocked_look_ms;
-    if (is_blocked)
+    if (is_blocked) {
+      lane_.note_obstacle(blocked_reason);
       set_aside_old_ones();
-    else if (!leaves_at_ms)
+    } else if (!leaves_at_ms) {
       wait_ms = sender.pump(*config->spool, answered_ms);
+    }
     if (!wait_ms) return Error{wait_ms.error()};
     const bool is_always = config->spool->is_always;
     lane_.note_catching_up(!is_always && !is_blocked && sender.is_catching_up());
@@ -175,8 +179,7 @@ Result<void> Forwarder::serve(BrokerClient& connection, const config::Broker& at
     if (sender.take_missed_queue()) access_().control.repair(lane_.vhost);
     if (connection.has_hard_error()) sender.on_hard_error(handed.error());
     if (!handed) return handed;
-    if (!is_blocked && connection.is_blocked())
-      tell_waiting(lane_, "the broker blocks publishers (a memory or disk alarm)");
+    if (!is_blocked && connection.is_blocked()) tell_waiting(lane_, blocked_reason);
   }
   return {};
 }

@@ -234,6 +234,7 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
     if (now_ms_ > exchange.answered_ms + 5 * ExchangeChecks::again_after_ms) return Step::waits;
     if (has_had_its_time(exchange.refused_since_ms, waiting.age_ms))
       return set_aside(waiting.id, SetAside::no_exchange, exchange.why);
+    lane_.note_obstacle(exchange.why);
     tell_trouble("spool waits", lane_.vhost, "spool waits for an exchange",
                  {{"vhost", lane_.vhost}, {"reason", exchange.why}});
     return Step::lacks_exchange;
@@ -310,6 +311,7 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
     set_aside(flying.id, reason_of(outcome), text_of(outcome));
     return;
   }
+  lane_.note_obstacle(text_of(outcome));
   tell_trouble("spool refused", lane_.vhost, "broker does not take a spooled message, bellhop tries again",
                {{"vhost", lane_.vhost}, {"id", flying.id}, {"reason", text_of(outcome)}});
   // Few attempts: each gives the message once more to those of its queues that have room.

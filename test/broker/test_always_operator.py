@@ -264,3 +264,23 @@ def test_doctor_knows_the_room_that_payloads_leave_free(rabbit, tmp_path, size, 
     with Mount.tmpfs(tmp_path / "disk", size) as mount:
         found = doctor(always(mount.folder, rabbit.url, {"max_bytes": "20MiB"}), tmp_path)
     assert [result for text, result in found.items() if "must leave 64" in text] == ([expected] if expected else [])
+
+
+def test_status_says_why_nothing_is_forwarded(bellhop, own_rabbit, tmp_path):
+    daemon = bellhop(always(tmp_path, own_rabbit.url))
+    with amqp.connect(daemon.socket, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.declare("events", durable=True)
+        channel.publish("missing", "key", b"body")
+        wait_until(lambda: "no exchange 'missing'" in status_text(daemon), TIMEOUT_S, "the missing exchange")
+        assert ("spooling", "spool", "warning") in problems(daemon)
+        command(daemon, "drop", "--waiting")
+        assert ("spooling", "spool", "warning") not in problems(daemon)
+        own_rabbit.block()
+        try:
+            channel.publish("", "events", b"body")
+            wait_until(lambda: "alarm" in status_text(daemon), TIMEOUT_S, "the alarm")
+        finally:
+            own_rabbit.unblock()
+        wait_for(daemon, waiting=0)
+        assert ("spooling", "spool", "warning") not in problems(daemon)
