@@ -47,7 +47,8 @@ void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
 WaitReason wait_of(const Channel& channel, const PublishJob& job) {
   const bool is_arriving = &job == channel.in.job.get();
   // An upload that is still arriving, and whose pieces the store has all taken, waits for the client.
-  if (job.upload != nullptr && (!is_arriving || job.memory.bytes() != 0)) return WaitReason::upload;
+  if (job.upload != nullptr && (!is_arriving || job.memory.bytes() != 0))
+    return job.is_local() ? WaitReason::spool_flush : WaitReason::upload;
   if (job.input != nullptr && job.input->renewal != nullptr) return WaitReason::renewal;
   if (!job.is_done) return is_arriving ? WaitReason::arriving : job.spare_wait;
   return job.input != nullptr && job.input->is_loading ? WaitReason::scratch_file : WaitReason::none;
