@@ -38,7 +38,7 @@ std::optional<Answer> refusal_of(const Call& call) {
     const std::string advice =
         std::string(tcp->users.empty() ? "give the listener `users` and send a password"
                     : login.empty()    ? "send user and password (Basic) without waiting for a challenge"
-                                       : "correct user and password, which are not among listen[].users") +
+                                       : "the user and password are not among listen[].users; correct them") +
         ", or use an IP address, localhost, a name without a dot, or the listener's host";
     tell_trouble("request refused", "host", "HTTP request refused: its Host needs a valid password",
                  {{"peer", call.peer->name}, {"host", host}, {"advice", advice}});
