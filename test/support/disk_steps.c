@@ -18,8 +18,9 @@ static void step(const char* call, int fd, const char* name) {
   snprintf(address.sun_path, sizeof address.sun_path, "%s", getenv("BELLHOP_TEST_STEPS"));
   const int test = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
   char line[4200];
+  const int bytes = snprintf(line, sizeof line, "%s %d %s", call, fd, name);
   if (connect(test, (struct sockaddr*)&address, sizeof address) == 0 &&
-      send(test, line, snprintf(line, sizeof line, "%s %d %s", call, fd, name), MSG_NOSIGNAL) > 0) {
+      send(test, line, bytes, MSG_NOSIGNAL) > 0) {
     while (read(test, line, 1) < 0 && errno == EINTR) {
     }
   }
