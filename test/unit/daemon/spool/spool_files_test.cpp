@@ -80,10 +80,10 @@ TEST_CASE("a spool of a newer version is left alone", "[spool]") {
   const TestFolder folder;
   folder.open();
   const std::string path = folder.config.path + "/messages-1.db";
-  run_sql(path, "PRAGMA user_version = 2");
+  run_sql(path, "PRAGMA user_version = 3");
   const auto refused = DiskSpool::open(folder.config);
   REQUIRE_FALSE(refused);
   CHECK(refused.error() == "spool " + path +
-                               ": is of a newer version of bellhop (its version 2, this bellhop knows 1); "
+                               ": is of a newer version of bellhop (its version 3, this bellhop knows 2); "
                                "let that one empty it, or set another spool.path");
 }

@@ -102,7 +102,7 @@ TEST_CASE("a silent start of an upload is tried once, and is no slow link", "[re
   silence.stalled = true;
   const auto found = ScriptedBucket().examine(
       {said_absent, said_stored, said_removed, said_stored, said_removed, silence}, {true, 9 << 20});
-  CHECK(found.parts == StoreExamination::Parts::refused);
+  CHECK(found.parts == StoreExamination::Parts::disturbed);
 }
 
 TEST_CASE("nothing large is written where a small object stays", "[remote]") {
