@@ -4,7 +4,7 @@ import pytest
 
 from support.admin import Admin
 from support.backlog import bodies, config_for, listed, message, numbered, wait_for, write_spool
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.spool_host import Host
 
 
@@ -54,3 +54,19 @@ def test_a_stop_leaves_them_on_the_disk_instead_of_waiting(daemon, direct, name)
     daemon.start()
     wait_for(daemon, waiting=0)
     assert bodies(direct, name("late")) == numbered(3)
+
+
+def test_a_routed_message_is_not_taken_for_its_unroutable_twin(spooling, name):
+    exchange = name("by-headers")
+    it = spooling({"routes": [{"name": "all", "durability": "spool"}]}, env=short_waits(stray=1000))
+    it.direct.call("exchange.declare", exchange=exchange, type="headers", auto_delete=True)
+    it.direct.call("queue.bind", queue=it.queue, exchange=exchange, arguments={"x-match": "all", "kind": "wanted"})
+    up = it.publisher()
+    it.broker_leaves()
+    for body, kind in [*((body, "wanted") for body in numbered(50)), (b"unroutable", "other")]:
+        up.channel.publish(exchange, "", body, headers={"kind": kind}, message_id="same", delivery_mode=2)
+        up.channel.expect("basic.ack")
+    it.broker_returns()
+    wait_for(it.daemon, waiting=0)
+    assert bodies(it.direct, it.queue) == numbered(50)
+    wait_for(it.daemon, discarded=1)

@@ -3,6 +3,7 @@
 #include <stdexcept>
 #include <thread>
 
+#include "daemon/spool/forwarded_message.h"
 #include "proto/method.h"
 #include "proto/table.h"
 #include "test/unit/daemon/spool/spool_folder_fixture.h"
@@ -580,8 +581,12 @@ TEST_CASE("a return counts for the plain message that has its headers", "[spool]
   REQUIRE(append(rig.lane, twins));
   rig.sender->look_again();
   CHECK(rig.run() == Texts{"a", "b"});
-  store_u64(twins[1].header.data() + 4, 0);  // the rig returns no body
-  rig.give_back(2, "key", twins[1].header);
+  Buffer sent;
+  REQUIRE(put_forwarded(sent, publishing, rig.lane.read_waiting(0, 2, 1000).value().at(1), 4096));
+  const Bytes sent_header = proto::header_in(sent);
+  Buffer returned(sent_header.begin(), sent_header.end());
+  store_u64(returned.data() + 4, 0);  // the rig returns no body
+  rig.give_back(2, "key", returned);
   rig.ack(1);
   rig.run();
   CHECK(rig.waiting() == Texts{"b"});
