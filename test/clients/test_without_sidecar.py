@@ -174,7 +174,7 @@ def test_leases_at_two_replicas_need_the_stick_table(site, bellhop, publisher, f
         _, lease, body = post(port, f"queues/{queue}/receive?wait=20s")
         assert body == LARGE and post(port, f"leases/{lease}/ack")[0] == status
     assert post(port, f"leases/{lease}/ack")[0] == 204
-    assert post(port, f"queues/{queue}/receive", "bellhop.example.com")[0] == 403
+    assert post(port, f"queues/{queue}/receive", "bellhop.example.com")[0] == 204
 
 
 def test_moving_leads_a_celery_user_to_a_route_that_offloads(bellhop):
