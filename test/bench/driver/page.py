@@ -20,7 +20,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "test/bench/results.json"
 WITH_SIDES = ("E1", "N1")
 # These blocks name a part's own setting, and are empty if that is the whole page's.
-SETTING_BLOCKS = {"amqp10-machine": "A1 setting", "cloud-machine": "cloud setting"}
+SETTING_BLOCKS = {"amqp10-machine": "A1 setting", "cloud-machine": "cloud setting", "spool-machine": "spool setting"}
 SIZES = {"1 KiB": 1 << 10, "16 KiB": 16 << 10, "64 KiB": 64 << 10, "256 KiB": 256 << 10, "1 MiB": 1 << 20,
          "10 MiB": 10 << 20}
 
@@ -46,7 +46,8 @@ BLOCKS = {
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
         "- A cloud's bucket adds tens of milliseconds to each body that it stores. On a model of S3, a publisher that "
         "awaits each confirm sends {cloud ours: single publish, bellhop / direct} bodies of 100 kB a second, instead "
-        "of {cloud theirs: single publish, bellhop / direct} directly."),
+        "of {cloud theirs: single publish, bellhop / direct} directly. With `spool.when: always`, that publisher sends "
+        "{S3 ours: confirms, with the key / without} a second, because bellhop confirms from this host's disk."),
     "machine": (
         "Clients, bellhop {bellhop} and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk "
         "({file_system}). Each comparison has two sides, such as with and without bellhop. The sides take turns for "
@@ -116,12 +117,30 @@ BLOCKS = {
         "100 MiB through three steps, whose `payload` is `read`, `none` and `none` | "
         "{Q2: runs of 100 MiB, read, none, none / change} | three steps with `payload: change`",
         *each("@ 10 MiB with `encrypt`† | {C5: @ 10 MiB, encrypted / plain} | no encryption", "publish", "consume"),
-        "publish by HTTP† | {P11: HTTP / AMQP through bellhop} | AMQP through bellhop",
+        "publish by HTTP† | {P11: HTTP / AMQP through bellhop} | AMQP through bellhop"),
+    "spool": table(
+        "with `spool.when: outage`, 1 KiB | relative rate | compared with",
         "publish to the spool, 256 publishes in flight† | {P10: confirmed from disk, window 256 / direct} | "
         "direct publishing",
         "publish to the spool, one at a time | {P10: confirmed one at a time / the disk's flushes} | "
         "the rate at which the disk can flush",
         "forward from the spool to the broker† | {P10: forwarded / direct} | direct publishing"),
+    "spool-always": table(
+        "with `spool.when: always`† | messages/s | relative rate | compared with",
+        *(each(title + " | {" + part + " ours: @} | {" + part + ": @} | " + other, what)[0]
+          for title, part, what, other in (
+              *((f"publish 1 KiB, 256 in flight, broker {state}", "S1", f"confirms, broker {state} / direct",
+                 "direct publishing to a healthy broker") for state in ("healthy", "silent", "in an alarm")),
+              ("publish and forward 1 KiB, without a growing backlog", "S2", "sustained / direct", "direct publishing"),
+              ("publish 100 kB, awaiting each confirm", "S3", "confirms, with the key / without", "no spool"),
+              ("upload a backlog of 100 kB payloads", "S3", "upload of a backlog / C8's publishes",
+               "publishing without confirms and without a spool")))),
+    "spool-delay": (
+        "The bodies of 100 kB go to the [model of S3](#a-model-of-s3). A single message of 1 KiB reaches its consumer "
+        "{S2 ours: confirm to queue, and a direct confirm} ms after its confirm, at the median."),
+    "spool-machine": (
+        "Measured with bellhop {bellhop spool} and RabbitMQ {rabbitmq spool}, on {cpus spool} processors "
+        "({processor spool}) and one disk ({file_system spool})."),
     "buckets": table(
         "work† | upload | download",
         "40 MiB: time, relative to boto3 | " + " | ".join(

@@ -16,9 +16,9 @@ QUEUE_TYPE = "quorum"
 # The share of its usual messages that each id takes here.
 PARTS = {"E1": 0.75, "N1": 1, "C6": 1, "P4": 1, "memory": 1, "P1": 0.5, "P2": 0.7, "A1": 1, "Q1": 1, "Q2": 1,
          "Q3": 0.5, "Q4": 0.5, "Q5": 0.5, "P10": 0.5, "P11": 0.5, "A2": 0.5, "C3": 1, "C4": 0.5, "C5": 1,
-         "single": 1, "cloud": 1}
-# The page names the machine and the versions of these parts separately, so they may be measured alone.
-WITH_OWN_SETTING = {"A1", "cloud"}
+         "single": 1, "cloud": 1, "S1": 0.5, "S2": 1, "S3": 1}
+# The page names the machine and the versions of these groups of parts separately, so each may be measured alone.
+WITH_OWN_SETTING = {"A1": {"A1"}, "cloud": {"cloud"}, "spool": {"P10", "S1", "S2", "S3"}}
 # The ids of which the page shows only some cases.
 NARROWED = {
     "C3": partial(buckets.c3, sizes_mib=[40]),
@@ -48,8 +48,12 @@ def measure(bench, identities):
     setting, results = setting_of(bench), page.load()
     if set(identities) == set(PARTS) or not results["parts"]:
         results = {"setting": setting, "parts": {}}
-    results |= {f"{identity} setting": setting for identity in WITH_OWN_SETTING & {*identities}}
-    if results["setting"] != setting and {*identities} - WITH_OWN_SETTING:
+    for name, group in WITH_OWN_SETTING.items():
+        if group & {*identities}:
+            if group - {*identities} and results.get(f"{name} setting", results["setting"]) != setting:
+                raise RuntimeError(f"these parts must share one setting: run --page {' '.join(sorted(group))}")
+            results[f"{name} setting"] = setting
+    if results["setting"] != setting and {*identities}.difference(*WITH_OWN_SETTING.values()):
         raise RuntimeError(f"the other parts were measured with {results['setting']}: run --page without ids")
     for identity in identities:
         began = time.monotonic()
