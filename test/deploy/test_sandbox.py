@@ -59,7 +59,9 @@ def trace(tmp_path_factory, rabbit):
               "admin": {"tcp": f"127.0.0.1:{looking}", "watch": True},
               "pipelines": {"p": {"steps": ["one"], "declare": True}}}
     (folder / "claims").mkdir()
-    write_spool(folder / "spool", [message("nowhere", b"x")])
+    with amqp.connect(rabbit.address) as direct:  # without a queue, the spool would keep the message for 30 s
+        waiting = direct.channel().declare(f"sandbox.{tcp}", durable=True, arguments={"x-expires": 600_000})
+    write_spool(folder / "spool", [message(waiting, b"x")])
     with Manager(folder, watchdog=1) as manager:
         daemon = Bellhop(config, env={**manager.env, "TMPDIR": str(folder)}, wrapper=["strace", "-f", "-qq", "-s", "200", "-o", str(out)])
         try:

@@ -15,7 +15,8 @@ from verdict import Result, results_in
 CLIENT_TARGETS = {"clients": "client_programs", "amqp10": "amqp10_programs", "fault": "c_librabbitmq_large_body"}
 # Fixed waits that the release lacked, and that last as long as a deadline in these files. Without a shorter wait their
 # tests would pass or fail by chance, which test/releases/corrected cannot express.
-NEWER_WAITS = {"broker/test_spool_declarations.py": "stray=200", "broker/test_spool_starts.py": "stray=200"}
+NEWER_WAITS = {"broker/test_spool_declarations.py": "stray=200", "broker/test_spool_starts.py": "stray=200",
+               "deploy/test_sandbox.py": "stray=200"}
 INSTALLED = ("node", "s3rver", "azurite", "kubernetes", "rabbitmq-4.3")  # by test/run, in build/
 
 
