@@ -409,16 +409,18 @@ tests:
       - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 25m, exp_samples: [] }
 
   - name: failures that keep coming page although most attempts succeed, until they have stayed away for 12 minutes
-    interval: 30s
+    # The last failure is at 15m30s. Prometheus 3 leaves out a sample at the very start of a range, so the sample before
+    # that failure lies between two evaluations.
+    interval: 15s
     input_series:
-      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1+1x20 21x30" }
-      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x62" }
-      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1+1x20 21x30" }
-      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x62" }
-      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1+1x20 21x30" }
-      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x62" }
-      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1+1x20 21x30" }
-      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x62" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x21 1+1x40 41x61" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x124" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x21 1+1x40 41x61" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x124" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x21 1+1x40 41x61" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x124" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x21 1+1x40 41x61" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x124" }
     promql_expr_test:
       - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 11m
@@ -428,7 +430,7 @@ tests:
           - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
           - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
       - { expr: 'group by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 27m, exp_samples: *four_pages }
-      - { expr: ALERTS, eval_time: 28m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 27m30s, exp_samples: [] }
 
   - name: BellhopFailuresRecur, once for a sidecar, and without a page
     interval: 1m
