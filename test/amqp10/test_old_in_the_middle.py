@@ -14,7 +14,7 @@ from workers import Clients
 
 @pytest.mark.parametrize("step, verb", [("ack", "ack"), ("reply", "reply small"), ("publish", "forward")])
 @pytest.mark.parametrize("release", ["9ca5491", "6d508ee8", "86fde854", "e2a81e71", "26df3c5e", "976a6424",
-                                     "2f0e2407", "15909c5a"])
+                                     "2f0e2407", "15909c5a", "7f1ffbaa"])
 def test_an_old_sidecar_in_the_middle_is_no_worse_than_an_old_fleet(site, bellhop, release, step, verb):
     program, chance = program_of(release, f"BELLHOP_TEST_{release.upper()}_BIN"), random.Random(chosen_seed())
     before = Course(site, bellhop, "ack", step, "ack", name="before", program=program)

@@ -16,7 +16,7 @@ from support.rabbitmq import PERMITS_TRANSIENT_QUEUES, TIME_FACTOR
 from support.s3 import S3rver
 
 RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71", "0.8.0": "26df3c5e", "0.9.0": "976a6424", "0.10.0": "2f0e2407",
-            "0.11.0": "15909c5a"}
+            "0.11.0": "15909c5a", "0.12.0": "7f1ffbaa"}
 TABLE = {**EVENTS, **OVERRUNS}
 # Through a sidecar, a Celery process gives up its first publish after 4 s, and a later one after 17 s. If the broker
 # returned in between, the loss would depend on which of the pool's processes had published before.

@@ -1,8 +1,8 @@
 """A pipeline in the middle of an upgrade: some of its steps still have a sidecar of an earlier release.
 
 6cf83ea, 82f575b, 9ca5491 (0.4.0), 6d508ee8 (0.5.0), 86fde854 (0.6.0), e2a81e71 (0.7.0), 26df3c5e (0.8.0), 976a6424
-(0.9.0), 2f0e2407 (0.10.0) and 15909c5a (0.11.0) are built from git's history (build_release), unless a variable names
-the program: BELLHOP_TEST_OLD_BIN for the first, BELLHOP_TEST_82F575B_BIN and so on.
+(0.9.0), 2f0e2407 (0.10.0), 15909c5a (0.11.0) and 7f1ffbaa (0.12.0) are built from git's history (build_release), unless
+a variable names the program: BELLHOP_TEST_OLD_BIN for the first, BELLHOP_TEST_82F575B_BIN and so on.
 """
 
 import itertools
@@ -232,7 +232,7 @@ def test_82f575b_serves_a_publish_step_between_steps_without_code(
 @PAYLOADS
 @pytest.mark.parametrize("old_attempt", [1, 2])
 @pytest.mark.parametrize("release", ["9ca5491", "6d508ee8", "86fde854", "e2a81e71", "26df3c5e", "976a6424",
-                                     "2f0e2407", "15909c5a"])
+                                     "2f0e2407", "15909c5a", "7f1ffbaa"])
 def test_a_release_shares_the_attempts_of_steps_without_code(release, site, bellhop, payload, old_attempt):
     """At each step one sidecar fails the first attempt, and the other serves the second."""
     program = program_of(release, f"BELLHOP_TEST_{release.upper()}_BIN")
