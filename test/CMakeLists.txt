@@ -45,7 +45,7 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
 set(BELLHOP_VERSIONED_TESTS "broker/(tls/journey|small_frames|publish_confirms|consume_restore|park_permanent|runs)"
   "broker/(check_broker|doctor|peek|looks.*|replay|where|http_receive|slip_(by_ack|by_reply|retry|undo|pipeline)|fleet_steps)")
 
-# What the sanitizers run beside the C++ unit tests: hostile input, objects that end while work for them is under way
+# What the sanitizers run beside the seeded stories: hostile input, objects that end while work for them is under way
 # (drains, reloads, lost peers), and publishes that cross threads. These have the label core too.
 set(BELLHOP_CORE_TESTS "flow/.*" "broker/(journey|http_hostile|reload.*|publish_ends|park_auto_delete|spool_sessions)"
   "broker/slip_(resends|failure_copies|unawaited_hops)" "fault/(broker_lost|client_dies|client_leaves|drain.*)"
@@ -66,7 +66,7 @@ set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
   "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)"
   "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections"
-  "fault/(client_leaves|no_ack_backlog|store_hangs|late_.*|federated_exchanges)" "s3/(failed_waits|bad_link)")
+  "fault/(client_leaves|no_ack_backlog|store_hangs|late_.*|federated_exchanges)" "s3/failed_waits")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients races fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)

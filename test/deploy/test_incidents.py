@@ -1,12 +1,14 @@
 """All that an operator sees in an incident: the problems of `status`, and the alerts of deploy/prometheus/rules.yaml.
 
-Each row is rehearsed once, side by side with the others. incidents.py explains the timelines.
+Each row is rehearsed once, side by side with the others. incidents.py explains the timelines. Only the label `long`
+has the sparse and the scattered rows.
 """
 
 import concurrent.futures
 import contextlib
 import dataclasses
 import itertools
+import os
 import re
 import socket
 import threading
@@ -459,6 +461,8 @@ INCIDENTS = [
         onset={"filled": ()}),
     *also_sparse(Incident("rolling-deployment", deploy)),
 ]
+if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):
+    INCIDENTS = [each for each in INCIDENTS if not each.name.endswith(("-sparse", "-scattered"))]
 
 
 def rehearse(incident, broker, s3):

@@ -55,7 +55,8 @@ def unpacked(debian, with_arm64, tmp_path_factory):
 
 def test_the_unit_tests_pass(debian):
     debian.with_ccache(f"cmake --preset dev -DCMAKE_CXX_FLAGS_DEBUG=-O0 {CROSS}\n"
-                       "cmake --build --preset dev -j $JOBS --target bellhop unit_proto unit_config unit_daemon")
+                       "cmake --build --preset dev -j $JOBS --target bellhop unit_proto unit_config unit_daemon "
+                       "unit_stories")
     assert "aarch64" in debian.in_checkout("aarch64-linux-gnu-objdump -f build/dev/daemon/bellhop")
     assert debian.in_checkout("qemu-aarch64 build/dev/daemon/bellhop --version").startswith("bellhop ")
     said = debian.in_checkout("ctest --test-dir build/dev --output-on-failure -j $JOBS -R '^unit_'")

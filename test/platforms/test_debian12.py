@@ -52,7 +52,7 @@ def remove_what_others_installed(debian, label):
 
 # Labels with similar packages are neighbours, so that few are installed twice. Any other label comes last.
 ORDER = ("quick s3 newer debian13 amqp10_basics amqp10 core extended upgrade long clients deploy roots broker flow "
-         "fault releases syntax13 debian12 arm64 unit catch3 lint tidy corpus fuzz").split()
+         "fault releases syntax13 debian12 arm64 unit unit_cpp catch3 lint tidy corpus fuzz").split()
 
 
 @pytest.mark.parametrize("label", dict.fromkeys([*ORDER, *known_labels()]))

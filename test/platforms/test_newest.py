@@ -19,7 +19,7 @@ def with_newest(script):
 
 @pytest.fixture(scope="module")
 def program():
-    with_newest(". deploy/setup.sh; build_preset newest bellhop unit_proto unit_config unit_daemon")
+    with_newest(". deploy/setup.sh; build_preset newest bellhop unit_proto unit_config unit_daemon unit_stories")
     return ROOT / "build/newest/daemon/bellhop"
 
 

@@ -1,5 +1,5 @@
 # Against real S3 servers: npm's packages go to build/s3rver (test/run installs them).
-bellhop_python_tests(s3 EXCEPT libraries)
+bellhop_python_tests(s3 EXCEPT libraries bad_link)
 bellhop_python_tests(newer BELLHOP_TEST_NEWER=1 ONLY libraries answers authorities company_network round_trips)
 # With 30 MB at 1 Mbit/s, in both directions.
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY thin_link)
@@ -7,3 +7,5 @@ bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY thin_link)
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.3
   ONLY bad_link)
 set_tests_properties(long/bad_link PROPERTIES RUN_SERIAL ON)
+# The same incidents with shorter times and smaller attachments.
+bellhop_python_tests(long VARIANT short ONLY bad_link)

@@ -1,7 +1,7 @@
 """A site with `spool.when: always`, whose one link of 2 Mbit/s carries the broker and an encrypting bucket.
 
-The label `long` plays the whole scenario, with MinIO if that is installed. Other runs play the same incidents with
-shorter times and smaller attachments, and leave out the bound on a confirm's time."""
+long/bad_link plays the whole scenario, with MinIO if that is installed. long/short/bad_link plays the same incidents
+with shorter times and smaller attachments, and leaves out the bound on a confirm's time."""
 
 import json
 import os

@@ -163,6 +163,21 @@ def test_every_entry_runs_in_some_stage_and_the_suite_meets_both_brokers(ci, tmp
     assert all(run("--packages", *call).returncode == 0 for call in daily[:-1] + weekly)
 
 
+def test_the_weekly_jobs_have_what_ci_has_no_time_for(ci, tmp_path):
+    entries = labels_by_entry(tmp_path)
+    in_cpp = {name for name in entries if name.startswith("unit_")}
+    stories = {name for name in in_cpp if "stories" in name.split("/")}
+    [sanitized] = ci("run", "asan").calls
+    assert stories and entries_of(sanitized, entries) & in_cpp == stories
+    for job in "asan", "tsan":
+        [call] = ci("weekly", job).calls
+        assert f"--{job}" in call and entries_of(call, entries) >= in_cpp | entries_of(sanitized, entries)
+    daily = set().union(*(entries_of(call, entries) for call in ci("run").calls))
+    for job, names in ("full", {"corpus"}), ("fuzz", {"fuzz"}), ("long", {"long/incidents", "long/short/bad_link"}):
+        [call] = ci("weekly", job).calls
+        assert names <= entries_of(call, entries) - daily
+
+
 def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):
     passed, failed = ci("weekly"), ci("weekly", failing="arm64")
     assert (passed.returncode, failed.returncode, failed.stderr) == (0, 1, "Failed: arm64\n")
