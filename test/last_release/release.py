@@ -13,10 +13,6 @@ from typing import NamedTuple
 from verdict import Result, results_in
 
 CLIENT_TARGETS = {"clients": "client_programs", "amqp10": "amqp10_programs", "fault": "c_librabbitmq_large_body"}
-# Fixed waits that the release lacked, and that last as long as a deadline in these files. Without a shorter wait their
-# tests would pass or fail by chance, which test/releases/corrected cannot express.
-NEWER_WAITS = {"broker/test_spool_declarations.py": "stray=200", "broker/test_spool_starts.py": "stray=200",
-               "deploy/test_sandbox.py": "stray=200"}
 INSTALLED = ("node", "s3rver", "azurite", "kubernetes", "rabbitmq-4.3")  # by test/run, in build/
 
 
@@ -38,6 +34,21 @@ class Entry(NamedTuple):
     command: list
     path: pathlib.Path
     properties: dict
+
+
+def divide(entries, tests, corrected, waits):
+    """Yields (Entry, pytest's flags, tests) for each run of pytest. A corrected test often fails by a timeout, so it
+    runs beside the rest of its file, and only up to its first failure. Shorter waits apply to their own test alone."""
+    for entry in entries:
+        own = [test for test in tests if test.startswith(f"{entry.path}::")]
+        apart = [test for test in own if test in corrected or test in waits]
+        for test in apart:
+            shorter = [f"BELLHOP_TEST_WAITS={waits[test]}"] if test in waits else []
+            properties = {**entry.properties, "ENVIRONMENT": [*entry.properties["ENVIRONMENT"], *shorter]}
+            yield (entry._replace(name=f"{entry.name}/{test.partition('::')[2]}", properties=properties),
+                   ["-x"] if test in corrected else [], [test])
+        if rest := [test for test in own if test not in apart]:
+            yield entry, [], rest
 
 
 class Release:
@@ -77,16 +88,10 @@ class Release:
                 address = node.stdout.readline().strip() or sys.exit("RabbitMQ did not start")
                 yield {**env, "BELLHOP_TEST_AMQP": address, "BELLHOP_TEST_AMQP_DIR": folder}
 
-    def run(self, entries, tests, program, corrected, rabbitmq_root=None):
-        """Runs those of `tests` that the entries have, and returns their Results. A corrected test often fails by a
-        timeout, so it runs beside the rest of its file, and only up to its first failure."""
-        work = []
-        for entry in entries:
-            own = [test for test in tests if test.startswith(f"{entry.path}::")]
-            work += [(entry._replace(name=f"{entry.name}/{test.partition('::')[2]}"), ["-x", self.tests / test])
-                     for test in own if test in corrected]
-            if rest := [self.tests / test for test in own if test not in corrected]:
-                work.append((entry, rest))
+    def run(self, entries, tests, program, corrected, waits, rabbitmq_root=None):
+        """Runs those of `tests` that the entries have, and returns their Results."""
+        work = [(entry, [*flags, *(self.tests / test for test in own)])
+                for entry, flags, own in divide(entries, tests, corrected, waits)]
         if not work:
             return []
         jobs = os.environ.get("JOBS", "2")
@@ -96,8 +101,6 @@ class Release:
         with open(folder / "CTestTestfile.cmake", "w") as file:
             for entry, own in work:
                 environment = [*entry.properties["ENVIRONMENT"], f"BELLHOP_BIN={program}"]
-                if waits := NEWER_WAITS.get(str(entry.path)):
-                    environment.append(f"BELLHOP_TEST_WAITS={waits}")
                 name = f"{self.commit}/{entry.name}"  # so that no log takes it for today's entry
                 file.write(cmake_call("add_test", name, *entry.command, f"--junitxml={folder / entry.name}.xml",
                                       "-o", "junit_logging=system-out", *own))

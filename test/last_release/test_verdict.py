@@ -1,11 +1,12 @@
 """Only the tests that the list of corrections names may fail, and the list stays true."""
 
+import pathlib
 import subprocess
 import sys
 
 import pytest
-from release import Release
-from verdict import problems, read_corrected, results_in
+from release import Entry, Release, divide
+from verdict import problems, read_corrected, read_waits, results_in
 
 SOURCE = """
 import pytest
@@ -54,6 +55,33 @@ def test_a_wording_or_an_addition_must_say_what_changed(kind):
     assert read_corrected(f"a::test_good  {kind}: a line of status", ["a::test_good"]) == ["a::test_good"]
     with pytest.raises(ValueError, match="no reason"):
         read_corrected(f"a::test_good  {kind}:", ["a::test_good"])
+
+
+def test_a_shorter_wait_excuses_no_failure(results):
+    tests = ["a::test_good", "a::test_crash", "a::test_word"]
+    text = ("a::test_good  wait: stray=200,close=5 they last as long as its deadline\n"
+            "a::test_crash  wait: stray=200  likewise\na::test_word  it expected a loss\n")
+    assert read_waits(text, tests) == {"a::test_good": "stray=200,close=5", "a::test_crash": "stray=200"}
+    [problem] = problems(results, read_corrected(text, tests))
+    assert "Broken promise: a::test_crash " in problem
+
+
+@pytest.mark.parametrize("line, says", [
+    ("a::test_good  wait: stray=200", "why the test needs"), ("a::test_good  wait: it is too long", "NAME=MILLI"),
+    ("a::test_good  wait: stray=2s too long", "NAME=MILLI"), ("a::test_good[1]  wait: stray=2 too long", "parameters"),
+    ("a::test_god  wait: stray=200 too long", "no end-to-end test")])
+def test_a_shorter_wait_needs_a_test_a_value_and_a_reason(line, says):
+    with pytest.raises(ValueError, match=f":1: .*{says}"):
+        read_waits(line, ["a::test_good"])
+
+
+def test_only_the_listed_test_gets_its_shorter_wait():
+    entry = Entry("broker/a", [], pathlib.Path("a"), {"ENVIRONMENT": ["A=1"]})
+    work = divide([entry], ["a::slow", "a::wrong", "a::one", "a::two", "b::other"], ["a::wrong"], {"a::slow": "x=2"})
+    assert [(each.name, each.properties["ENVIRONMENT"], flags, tests) for each, flags, tests in work] == [
+        ("broker/a/slow", ["A=1", "BELLHOP_TEST_WAITS=x=2"], [], ["a::slow"]),
+        ("broker/a/wrong", ["A=1"], ["-x"], ["a::wrong"]),
+        ("broker/a", ["A=1"], [], ["a::one", "a::two"])]
 
 
 def test_a_clone_without_the_newest_release_is_told_what_to_fetch(tmp_path):

@@ -27,19 +27,34 @@ def without_parameters(case):
     return case.partition("[")[0]
 
 
-def read_corrected(text, tests):
-    """The names that the file lists. Raises ValueError for one that lacks a reason or is none of `tests`."""
-    names = []
+def read_entries(text, tests):
+    """Yields (name, its shorter waits or None). Raises ValueError for one that lacks a reason or is none of `tests`."""
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if line and not line.startswith("#"):
             name, *reason = re.split(r"\s{2,}", line)
-            if not re.sub(r"^(wording|addition)\b:?", "", "".join(reason)):
+            reason, waits = " ".join(reason), None
+            if reason.startswith("wait:"):
+                found = re.fullmatch(r"wait: (\w+=\d+(?:,\w+=\d+)*) \S.*", reason)
+                if not found or name != without_parameters(name):
+                    raise ValueError(f"{CORRECTED}:{number}: write the test's name without [parameters], two spaces, "
+                                     "and `wait: NAME=MILLISECONDS why the test needs that`.")
+                waits = found[1]
+            elif not re.sub(r"^(wording|addition)\b:?", "", reason):
                 raise ValueError(f"{CORRECTED}:{number}: no reason. Write the test's name, two spaces, and {REASONS}.")
             if without_parameters(name) not in tests:
                 raise ValueError(f"{CORRECTED}:{number}: the last release has no end-to-end test {name}, allowed: a "
                                  "name like broker/test_x.py::test_name")
-            names.append(name)
-    return names
+            yield name, waits
+
+
+def read_corrected(text, tests):
+    """The names of the tests that must fail."""
+    return [name for name, waits in read_entries(text, tests) if not waits]
+
+
+def read_waits(text, tests):
+    """{test: its value of BELLHOP_TEST_WAITS}. Such an entry excuses no failure."""
+    return {name: waits for name, waits in read_entries(text, tests) if waits}
 
 
 def problems(results, corrected):
