@@ -34,7 +34,7 @@ class Uplink {
   bool is_thin(uint64_t now_ms) const { return now_ms < thin_until_ms_; }
   // Whether anything was delivered in the last second.
   bool is_moving(uint64_t now_ms) const { return now_ms < moving_until_ms_; }
-  // How many large writes of one kind a session may send at once. Precondition: is_thin().
+  // How many parts a session may send at once. Precondition: is_thin().
   size_t places() const { return places_; }
 
  private:

@@ -1,4 +1,4 @@
-// A copy into a bucket whose link breaks.
+// Copies into a bucket whose link breaks, or is thin.
 #include "daemon/claims/digest.h"
 #include "daemon/claims/memory/memory_store.h"
 #include "daemon/claims/object_copy.h"
@@ -73,4 +73,43 @@ TEST_CASE("a background copy keeps its stored parts through a break of up to an 
   CHECK(result->key.empty() != outlasts);
   CHECK(bucket.stored_parts == (outlasts ? 2 : parts_before_break));
   CHECK(outage.empty() != (in_background && parts_before_break != 0));
+}
+
+TEST_CASE("large copies take turns on a thin link only in the background", "[remote]") {
+  const bool in_background = GENERATE(true, false);
+  BrokenBucket bucket{0, 0};
+  std::atomic<size_t> at_once = 0;
+  std::function<void()> serve;
+  const auto executor = std::make_shared<TestExecutor>();
+  const std::shared_ptr<RemoteCore> core(new RemoteCore{"archive", fake::dialect()});
+  core->loop = std::move(CurlLoop::open().value());
+  auto owned = std::make_unique<fake::Network>();
+  fake::Network& network = *owned;
+  // The bucket answers nothing until both uploads want the link.
+  serve = [&bucket, &network, &at_once, &serve, &store = *core,
+           owner = static_cast<Executor*>(executor.get())] {
+    if (at_once == 0 && store.client->calls_of(owner, Work::write) < 2) return store.loop->post(serve);
+    if (at_once == 0) at_once = network.running.size();
+    network.running.front()->answer(bucket.serve(network.running.front()->request, 0));
+  };
+  network.on_send = [&serve, loop = core->loop.get()] { loop->post(serve); };
+  core->client = std::make_unique<RemoteClient>(std::move(owned), *core->dialect,
+                                                std::make_shared<fake::Tokens>(), Patience{});
+  core->client->presume_thin_link();
+  RemoteStore target(core, proto::KeyRule::issued);
+  MemoryStore source("local");
+  const Claim claim = put_payload(source, Buffer(300000, 'a')).value();
+
+  const ExecutorCloser closer(*executor);
+  size_t ended = 0;
+  std::array<std::optional<ObjectCopy>, 2> copies;
+  for (auto& copy : copies) {
+    copy.emplace(source, target, claim.key, Expected{claim.size_bytes, claim.xxh128}, executor,
+                 [&ended](const CopyResult&) { ended++; });
+    if (in_background) copy->run_in_background([](const std::string&) {});
+  }
+  executor->run_until([&ended] { return ended == 2; });
+
+  CHECK(bucket.stored_parts == 2);
+  CHECK(at_once == (in_background ? 1 : 2));
 }

@@ -28,6 +28,7 @@ struct LinkRig {
     call->owner = owner;
     call->work = Work::write;
     call->is_part = bytes == part_bytes;
+    call->is_in_background = is_in_background;
     call->payload_bytes = bytes;
     call->request.body = std::make_shared<SizedBody>(bytes);
     call->done = [this](const RemoteAnswer& answer) { nacks += answer.ok() ? 0 : 1; };
@@ -62,6 +63,7 @@ struct LinkRig {
   }
 
   uint32_t empty_round_trip_ms = 100;
+  bool is_in_background = false;  // of the calls that start from now on
   size_t nacks = 0;
   std::unique_ptr<S3Dialect> dialect = fake::dialect();
   fake::Network* network = new fake::Network;
@@ -106,10 +108,45 @@ TEST_CASE_METHOD(LinkRig, "other sessions and smaller payloads do not wait for a
   fill_link();
   start(part_bytes, this);
   CHECK(network->running.size() == 2);
-  for (int i = 0; i < 2; ++i) start(1000000);
-  CHECK(network->running.size() == 3);
+  for (int i = 0; i < 6; ++i) start(1000000);
+  CHECK(network->running.size() == 6);
   for (int i = 0; i < 6; ++i) start(100000);
-  CHECK(network->running.size() == 7);
+  CHECK(network->running.size() == 10);
+}
+
+TEST_CASE_METHOD(LinkRig, "a photo does not wait for a video on a thin link", "[remote]") {
+  start(6000000);
+  carry(4000, 250, 200);
+  start_parts(2);
+  REQUIRE(network->running.size() == 2);  // so the link counts as thin
+  const auto photo = start(300000);
+  CHECK(&network->running.back()->request == &photo->request);
+}
+
+TEST_CASE_METHOD(LinkRig, "four payloads share a thin link, but parts and large background ones go alone",
+                 "[remote]") {
+  static constexpr uint64_t small_bytes = uint64_t{256} << 10, large_bytes = uint64_t{8} << 20;
+  const auto [bytes, in_background, at_once] =
+      GENERATE(table<uint64_t, bool, size_t>({{small_bytes, false, 4},
+                                              {small_bytes, true, 4},
+                                              {small_bytes + 1, false, 4},
+                                              {small_bytes + 1, true, 1},
+                                              {large_bytes, false, 4},
+                                              {large_bytes, true, 1},
+                                              {part_bytes, false, 1},
+                                              {part_bytes, true, 1}}));
+  is_in_background = in_background;
+  std::deque<std::shared_ptr<RemoteCall>> burst;
+  while (burst.size() < 16) burst.push_back(start(bytes));
+  carry(1200, 125, 200);
+  for (; !burst.empty(); burst.pop_front()) {
+    REQUIRE(network->running.size() == std::min(at_once, burst.size()));
+    const auto oldest = std::ranges::find(network->running, &burst.front()->request,
+                                          [](const auto* attempt) { return &attempt->request; });
+    REQUIRE(oldest != network->running.end());
+    client.cancel(burst.front());
+  }
+  CHECK(nacks == 0);
 }
 
 TEST_CASE_METHOD(LinkRig, "a link is presumed thin only until it has been found wide", "[remote]") {
