@@ -167,11 +167,46 @@ TEST_CASE_METHOD(LinkRig, "writes do not time out one after the other when a thi
   CHECK(network->running.size() == 5);
 }
 
-TEST_CASE_METHOD(LinkRig, "a write that moves is repeated early only if it has barely begun", "[remote]") {
-  const auto [bytes_per_ms, attempts] = GENERATE(table<uint64_t, size_t>({{2, 2}, {600, 1}}));
+TEST_CASE_METHOD(LinkRig, "a write that crawls is repeated early, unless the link is thin", "[remote]") {
+  const uint64_t bytes_per_ms = GENERATE(2U, 600U);
+  const auto [queue_ms, attempts] = GENERATE(table<uint32_t, size_t>({{0, 2}, {200, 1}}));
   start_parts(1);
-  carry(5000, bytes_per_ms, 0);
+  carry(5000, bytes_per_ms, queue_ms);
   CHECK(network->attempts == attempts);
+}
+
+TEST_CASE_METHOD(LinkRig, "a crawling write that was sent whole races its repeat", "[remote]") {
+  const bool is_repeat_faster = GENERATE(true, false);
+  start(part_bytes)->races_repeat = true;
+  carry(900, 600, 0);
+  network->running.front()->sent_all = true;
+  network->running.front()->progress.delivered_bytes += 60000;
+  network->pass(100);
+  REQUIRE(network->running.size() == 2);
+  if (is_repeat_faster) std::swap(network->running.front(), network->running.back());
+  succeed();
+  CHECK(network->running.empty());
+  CHECK(network->attempts == 2);
+  CHECK(nacks == 0);
+}
+
+TEST_CASE_METHOD(LinkRig, "when every connection crawls, ten writes are repeated once", "[remote]") {
+  start_parts(16);
+  carry(60000, uint64_t{16} * 50, 0);
+  CHECK(network->attempts == 26);
+  CHECK(network->running.size() == 16);
+}
+
+TEST_CASE_METHOD(LinkRig, "on a thin link a write is repeated early only if no byte has arrived",
+                 "[remote]") {
+  const auto [delivered_bytes, repeats] = GENERATE(table<uint64_t, size_t>({{0, 1}, {1, 0}}));
+  fill_link();
+  start(part_bytes, this)->races_repeat = true;
+  network->running.back()->progress.delivered_bytes = delivered_bytes;
+  network->attempts = 0;
+  network->pass(20000);
+  CHECK(network->attempts == repeats);
+  CHECK(network->running.size() == 2);  // the repeat replaces the first attempt
 }
 
 TEST_CASE_METHOD(LinkRig, "a write that has stopped is repeated early, unless the link is thin", "[remote]") {
