@@ -1,8 +1,8 @@
 #include "daemon/spool/forwarded_message.h"
 
-#include <algorithm>
 #include <string>
 
+#include "daemon/broker/remaining_expiration.h"
 #include "proto/content_header.h"
 #include "proto/frame.h"
 #include "proto/itinerary.h"
@@ -52,13 +52,9 @@ bool put_forwarded(Buffer& out, uint16_t channel, const WaitingPublish& waiting,
   auto header = proto::decode_content_header(publish.header);
   if (!header) return false;
   Buffer expiration, mark;
-  if (header.value().has(proto::expiration)) {
-    // 0 is not too late for a consumer that waits, and the broker dead-letters what is too late.
-    if (const auto ms = proto::decimal_integer(header.value().text(proto::expiration)); ms && *ms >= 0) {
-      const auto age_ms = static_cast<int64_t>(waiting.age_ms);
-      put_shortstr(expiration, std::to_string(std::max<int64_t>(*ms - age_ms, 0)));
-      header.value().property[proto::expiration] = expiration;
-    }
+  if (const auto remaining = remaining_expiration(header.value(), waiting.age_ms)) {
+    put_shortstr(expiration, *remaining);
+    header.value().property[proto::expiration] = expiration;
   }
   proto::put_field(mark, spooled_header,
                    proto::utc_seconds(static_cast<int64_t>(waiting.accepted_ms / 1000)));

@@ -24,8 +24,8 @@ class PublishTracker {
   // --- what goes up ---
   // What to remember of a publish that is sent. `own_header`: the client's content header payload;
   // `sent_header`: bellhop's.
-  static std::unique_ptr<Sent> remember(const proto::Publish& publish, const Stamped& stamped,
-                                        Bytes own_header, Bytes sent_header);
+  static std::unique_ptr<Sent> remember(const Channel& channel, const proto::Publish& publish,
+                                        const Stamped& stamped, Bytes own_header, Bytes sent_header);
   // A publish was written to the broker on the client's channel. Where there is no room to remember it the
   // channel's oldest are forgotten, in a transaction it is the newest: the return of such a one goes down as
   // the broker sends it, its payload restored.

@@ -56,7 +56,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   };
   // A rollback or the return of a start may have to remove a stored payload.
   if (publish.mandatory || (claim != nullptr && (channel.tx.is_selected() || stamped.start_key != 0))) {
-    record.sent = PublishTracker::remember(publish, stamped, own_header(), sent_header());
+    record.sent = PublishTracker::remember(channel, publish, stamped, own_header(), sent_header());
     record.sent->framed = message.needs_prefix;
   }
   if (message.snapshot.config->tracks_runs()) {

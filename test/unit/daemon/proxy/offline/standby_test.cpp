@@ -1,6 +1,7 @@
 // The standby between a scripted relay, broker and spool.
 #include "daemon/proxy/offline/standby.h"
 
+#include "daemon/pipeline/header_edits.h"
 #include "proto/questions.h"
 #include "test/support/topology.h"
 #include "test/unit/daemon/proxy/rig.h"
@@ -11,10 +12,15 @@ namespace {
 
 namespace method = proto::method;
 
+std::string expiration_in(Bytes header) {
+  return std::string(proto::decode_content_header(header).value().text(proto::expiration));
+}
+
 // One lane, whose appends end when a test says so.
 class ScriptedSpool final : public Spool, public SpoolLane {
  public:
   std::string bodies;  // of all appends, in their order
+  std::string last_expiration;
   bool has_backlog = false, has_short_backlog = false;
   size_t forwarder_calls = 0;
 
@@ -33,6 +39,7 @@ class ScriptedSpool final : public Spool, public SpoolLane {
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor>,
               std::function<void(Result<void>)> done) override {
     for (const SpooledPublish& each : publishes) bodies += as_text(each.body);
+    last_expiration = expiration_in(publishes.back().header);
     has_backlog = true;
     waiting_.push_back(std::move(done));
   }
@@ -102,6 +109,28 @@ class StandbyRig : private SessionHost {
     relay(publish(1, "x", "k", body));
   }
   void send_spoolable(std::string_view body) { send(body, {true}); }
+  void send_expiring(std::string_view expiration, bool spools) {
+    const Buffer bare_header = header_frame(1, 1);
+    HeaderRewrite header(proto::decode_content_header(proto::whole_frame(bare_header).payload).value());
+    header.set(proto::expiration, expiration);
+    Buffer frames;
+    proto::put_publish(frames, 1, {"x", "k"});
+    REQUIRE(header.put_frame(frames, 1, 4096));
+    session.state->standby.terms.put(1, ++published_, {spools});
+    relay(joined({frames, body_frame(1, "a")}));
+  }
+  // Of the last publish since the previous look at the broker's frames.
+  std::string expiration_at_broker() {
+    Buffer frames;
+    for (; !broker_outbox_.empty(); broker_outbox_.drop_front(broker_outbox_.front().size()))
+      put(frames, broker_outbox_.front());
+    std::string expiration;
+    for (const Buffer& raw : split(frames)) {
+      const proto::Frame frame = proto::whole_frame(raw);
+      if (frame.type == proto::frame_header) expiration = expiration_in(frame.payload);
+    }
+    return expiration;
+  }
   void broker(const Buffer& frames) {
     for (const Buffer& raw : split(frames)) {
       take_answers();
@@ -485,6 +514,42 @@ TEST_CASE("standby: a publish without confirms waits five minutes on a connectio
   SECTION("none comes") {
     rig.wait_ms(1);
     CHECK(rig.to_relay() == "1 close 541");
+  }
+}
+
+TEST_CASE("standby: a publish without confirms has its wait subtracted from its expiration") {
+  struct Row {
+    const char* sent;
+    uint64_t waited_ms;
+    bool confirms;
+    const char* forwarded;
+  };
+  const Row row = GENERATE(Row{"5000", 999, false, "5000"}, Row{"5000", 1000, false, "4000"},
+                           Row{"5000", 200'000, false, "0"}, Row{"-1", 2000, false, "-1"},
+                           Row{"soon", 2000, false, "soon"}, Row{"5000", 2000, true, "5000"});
+  StandbyRig rig(without_broker, row.confirms);
+  rig.send_expiring(row.sent, false);
+  rig.wait_ms(row.waited_ms);
+  rig.gain_broker();
+  CHECK(rig.expiration_at_broker() == row.forwarded);
+}
+
+TEST_CASE("standby: each wait of a spooling publish without confirms is subtracted once") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.relay(declare_queue(1, "unknown"));
+  rig.send_expiring("60000", true);
+  rig.wait_ms(2000);
+  SECTION("it goes behind a backlog") {
+    rig.spool->has_backlog = true;
+    rig.gain_broker();
+    CHECK(rig.spool->last_expiration == "58000");
+  }
+  SECTION("it goes to a broker that never confirms it") {
+    rig.gain_broker();
+    CHECK(rig.expiration_at_broker() == "58000");
+    rig.wait_ms(30'000);
+    rig.standby->lose_broker(false);
+    CHECK(rig.spool->last_expiration == "28000");
   }
 }
 
