@@ -14,7 +14,6 @@ from .service import BACKLOG, TICK_S
 
 TOLERANCE = 3  # messages that cross the end of a connection
 RATE_MAX = 1.1 / TICK_S  # of a steady publisher, in messages a second
-CLOSE_WAIT_S = 5  # bellhop's, for a close-ok
 
 
 class Limit(NamedTuple):
@@ -37,10 +36,9 @@ def under_way_max(outage, habits):
     return TOLERANCE * is_closed_without_confirms(outage, habits)
 
 
-def unread_close_max(outage, habits):
-    if not is_closed_without_confirms(outage, habits) or habits.reads == "reads ahead":
-        return 0
-    return CLOSE_WAIT_S * RATE_MAX + TOLERANCE if is_steady(habits) else BACKLOG.get(habits.load, 0)
+def unread_backlog_max(outage, habits):
+    is_hit = is_closed_without_confirms(outage, habits) and habits.acks == "no_ack" and habits.reads == "does not read"
+    return BACKLOG.get(habits.load, 0) if is_hit else 0
 
 
 def waited_max(outage, habits):
@@ -49,7 +47,7 @@ def waited_max(outage, habits):
 
 
 LIMITS = [Limit("were under way at the close", (OWN_ROUTE,), under_way_max),
-          Limit("did not read the close", (OWN_ROUTE, OTHER_ROUTE), unread_close_max),
+          Limit("came before the close was read, behind no_ack deliveries", (OWN_ROUTE,), unread_backlog_max),
           Limit("waited for the broker, but not for the queue", (OTHER_ROUTE,), waited_max)]
 
 

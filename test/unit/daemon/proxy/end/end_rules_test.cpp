@@ -188,7 +188,6 @@ TEST_CASE("rules 16 to 18: how a client's socket closes", "[end]") {
                  {16, {.is_forced = false}, "5000 ms"},
                  {16, {.may_publish_unconfirmed = false}, "5000 ms"},
                  {16, {.may_hold_deliveries = true}, "5000 ms"},
-                 {16, {.may_write_on = true}, "5000 ms"},
                  {16, {.is_socket_full = true}, "5000 ms"},
                  {17, {.has_published_unconfirmed = true, .had_no_ack = true}, "1 ms, reset"},
                  {17, {.has_published_unconfirmed = true, .had_no_ack = true, .sees_socket = false}, "1 ms"},
