@@ -13,7 +13,8 @@
 //    6. tag_with_new_id   The tagged input has its run, and no input at its place has its message id.
 //    7. slip              It takes an input at its place: preferably one with its message id, then with its
 //                         tag, then on its channel, then the oldest. But a stale hop takes none of several
-//                         that could be meant.
+//                         that could be meant. Its tag on another channel does not refute that, if its own
+//                         channel keeps message ids and no input at its place has its id.
 //    8. foreign_slip      Its slip cannot be that of a lost delivery, so it takes the tagged one.
 //    9. new_run           Its run was never delivered, and only the tagged input's run has its message id.
 //   10. tag_ignored       Its channel has neither deliveries nor confirms, so it counts as having no tag.
