@@ -182,6 +182,10 @@ void JobChecks::on_settled(const Message& message, const Broker::Peer& peer, Bro
     }
   }
   if (!is_requeued) return;
+  // The drain has given up the upload of the hop for which the worker's commit was waiting.
+  if (has(by_hop) && work_.is_transactional && setting_.stores_results && sidecar->is_out_of_time() &&
+      deed != nullptr && deed->habit.effect == Habit::succeeds)
+    job->allow_repeat(manual::drain_steps);
   const bool is_draining = sidecar->is_draining();
   const bool has_outlived_worker = traces_[job].was_copy_refused && work_.closed_ms.contains(peer.name);
   if (is_draining || has_outlived_worker) traces_[job].returned.push_back(delivery_of(message, peer));

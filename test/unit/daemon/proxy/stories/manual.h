@@ -48,6 +48,7 @@ inline constexpr std::string_view resends =
     "docs/reference/workers.md: Which publishes count as my framework's retry?";
 inline constexpr std::string_view at_least_once = "docs/losing-messages.md: Can a message arrive twice?";
 inline constexpr std::string_view drain_steps = "docs/reference/stopping.md: The steps of a drain";
+inline constexpr std::string_view late_park = "docs/reference/stopping.md: Consumers without acks";
 inline constexpr std::string_view failed_upload = "docs/reference/stopping.md: When the store fails";
 inline constexpr std::string_view held_hops = "docs/troubleshooting.md: Hops are held";
 inline constexpr std::string_view slow_close =

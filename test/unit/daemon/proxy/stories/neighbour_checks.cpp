@@ -276,6 +276,13 @@ class NeighbourChecks {
     return news.peer->was_blocked && (life.client->was_drained() || life.is_closed_by_client) &&
            was_behind_fetch(news, life.ended_ms, false);
   }
+  // Whether it waited for a slow store until its drain ran out of time, and the broker is too slow for a
+  // second connection and a park in the rest of that time.
+  bool has_met_late_park(const News& news, const Life& life) const {
+    constexpr uint64_t park_round_trips = 7, rest_ms = 1000;
+    return sidecar_.was_out_of_time(life.ended_ms) && park_round_trips * round_trip_ms() > rest_ms &&
+           was_behind_fetch(news, life.ended_ms - rest_ms, false);
+  }
   void judge_news() {
     uint64_t discarded = 0;
     for (const News& news : record_.news) {
@@ -289,7 +296,8 @@ class NeighbourChecks {
           loses(record_.unparked.contains(news.name), manual::lost_park))
         continue;
       clock_.expect(loses(has_followed_blocked_close(news, life) || has_met_blocked_park(news, life),
-                          manual::no_ack_losses),
+                          manual::no_ack_losses) ||
+                        loses(has_met_late_park(news, life), manual::late_park),
                     news.name + " is neither handed over nor parked");
       if (!life.is_closed_by_client && news.arrives_ms < news.peer->wire->closed_ms() && !plan_.has_backlog)
         discarded++;

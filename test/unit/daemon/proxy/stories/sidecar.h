@@ -87,6 +87,11 @@ class Sidecar {
     return std::ranges::any_of(
         drains_, [&](const auto& each) { return each.first <= to_ms && from_ms <= each.second; });
   }
+  bool was_out_of_time(uint64_t at_ms) const {
+    const uint64_t stopping_ms = drain_times(file_->limits.drain_timeout_ms).stopping_ms;
+    return std::ranges::any_of(
+        drains_, [&](const auto& each) { return each.first + stopping_ms <= at_ms && at_ms <= each.second; });
+  }
   // After each event, and so between any two turns.
   void check_sessions() {
     for (auto& [id, each] : sessions_) {

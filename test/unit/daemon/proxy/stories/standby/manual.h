@@ -16,16 +16,14 @@ inline constexpr std::string_view spool_repeats =
     "docs/reference/spool.md: Why did a message arrive more than once?";
 inline constexpr std::string_view spool_passed_by =
     "docs/reference/spool.md: Why was a message on a spooling route not spooled?";
+inline constexpr std::string_view first_publishes_in_drain =
+    "docs/reference/stopping.md: Can a drain drop a channel's first publishes?";
 
 }  // namespace bellhop::test::model::manual
 
 // Each is the whole text of a story's fault. Only a rare trait or a rare moment leads to it.
 namespace bellhop::test::model::spooling::symptom {
 
-inline constexpr const char* unread_in_drain =
-    "a drain drops the first publishes of a channel without confirms, beside a channel that has them";
-inline constexpr const char* unread_at_loss =
-    "a drain that loses its broker drops unread publishes of a spooling route";
 inline constexpr const char* slow_refusal =
     "with spool.when: always, a client waits for the broker behind the spool's refusal of a publish";
 inline constexpr const char* forgotten_declaration =

@@ -49,6 +49,7 @@ struct ChannelRecord {
   uint64_t asked_ms = never;  // of the request that was unanswered when it was closed
   uint64_t ended_ms = never;
   uint64_t last_ack_ms = 0;
+  bool is_answered = false;    // its set-up selects confirms or transactions
   bool is_refused = false;     // the spool has refused a publish without confirms
   uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
   size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker

@@ -178,7 +178,7 @@ class Service {
     if (mode == Mode::confirms)
       own.ask(channel, LibraryConnection::bare(channel.id, proto::method::confirm_select, 1), enter_mode);
     if (channel.id == 1 && (!own.has_declared || clock_.one_in(2))) declare(channel);
-    if (mode != Mode::plain) own.record.has_answered_channel = true;
+    if (mode != Mode::plain) own.record.has_answered_channel = channel.record->is_answered = true;
     if ((mode == Mode::transactions && habits_.selects_late) ||
         (mode == Mode::plain && habits_.publishes_at_once && has_way(Way::order)))
       channel.steps.emplace_back([this, &channel] { publish(channel, Way::order); });
