@@ -16,14 +16,13 @@ struct Habits {
   std::vector<Mode> channels{Mode::confirms};
   std::vector<Way> ways{Way::order};  // each publish takes one of them
   size_t burst_max = 4;
-  bool consumes = false;      // on channel 1, where it publishes a result for each input if it has `ways`
-  bool selects_late = false;  // it publishes an order before its tx.select
-  bool publishes_at_once = false;  // on each new channel without confirms
-  bool is_brief = false;           // it connects for each burst
-  bool declares_later = false;     // a second queue for its orders, before some burst
-  bool has_chores = false;         // other methods follow its bursts
-  bool renews_channels = false;    // after each burst, and it may declare again
-  bool halts = false;              // inside some of its publishes
+  bool consumes = false;         // on channel 1, where it publishes a result for each input if it has `ways`
+  bool selects_late = false;     // it publishes an order before its tx.select
+  bool is_brief = false;         // it connects for each burst
+  bool declares_later = false;   // a second queue for its orders, before some burst
+  bool has_chores = false;       // other methods follow its bursts
+  bool renews_channels = false;  // after each burst, and it may declare again
+  bool halts = false;            // inside some of its publishes
   bool heeds_blocked = false, declares_without_wait = false, has_inner_exchange = false;
   bool has_exclusive_queue = false, has_auto_delete_queue = false, has_long_declaration = false;
 };
@@ -179,8 +178,7 @@ class Service {
       own.ask(channel, LibraryConnection::bare(channel.id, proto::method::confirm_select, 1), enter_mode);
     if (channel.id == 1 && (!own.has_declared || clock_.one_in(2))) declare(channel);
     if (mode != Mode::plain) own.record.has_answered_channel = channel.record->is_answered = true;
-    if ((mode == Mode::transactions && habits_.selects_late) ||
-        (mode == Mode::plain && habits_.publishes_at_once && has_way(Way::order)))
+    if (mode == Mode::transactions && habits_.selects_late)
       channel.steps.emplace_back([this, &channel] { publish(channel, Way::order); });
     if (consumes) {
       Buffer qos;

@@ -200,8 +200,6 @@ class StandbyStory {
     return has("transactions", 6) ? Mode::transactions : has("no confirms", 3) ? Mode::plain : Mode::confirms;
   }
   Cast& add(Habits habits, uint64_t bursts) {
-    // Otherwise many stories would need manual::first_publishes_in_drain.
-    habits.publishes_at_once = trait_names.contains("the sidecar is drained") && !clock.one_in(10);
     Cast& cast = casts_.emplace_back(Cast{std::move(habits)});
     while (cast.bursts_ms.size() < bursts) {
       cast.bursts_ms.push_back(some_moment_ms());
