@@ -234,8 +234,9 @@ class Service {
     switch (habits_.consumes && id == 1 && clock_.one_in(2) ? 0 : 1 + clock_.below(9)) {
       case 0:
         // The tag is known only when the step's turn has come.
-        channel.steps.emplace_back([&own, &channel] {
+        channel.steps.emplace_back([this, &own, &channel] {
           channel.awaited = method::basic_cancel_ok;
+          channel.record->asked_ms = clock_.now_ms;
           own.send(test::cancel(channel.id, channel.consumer_tag));
         });
         return consume(channel);
