@@ -67,7 +67,7 @@ Result<void> SpoolSide::open(const config::Config& config) {
   if (!opened) return Error{opened.error()};
   spool_ = std::move(opened.value());
   spool_->remove_orphans();
-  local_payloads_ = make_local_store(config.spool->path);
+  local_payloads_ = make_local_store(spool_->payloads().path());
   use(config);
   return {};
 }
@@ -78,8 +78,8 @@ void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl&
   // A forwarded message leaves the spool, and then nobody renews its payload.
   const std::shared_future<void> renewed = renew_claims(current.get()->config);
   const auto give_up = std::chrono::steady_clock::now() + first_renewal_wait;
-  forwarders_ =
-      std::make_unique<Forwarders>(*spool_, [&current, &control, &events, &spans, renewed, give_up] {
+  forwarders_ = std::make_unique<Forwarders>(
+      *spool_, spool_->broker_memory(), [&current, &control, &events, &spans, renewed, give_up] {
         if (renewed.valid()) renewed.wait_until(give_up);
         const auto snapshot = current.get();
         BrokerAccess access{snapshot->config, snapshot->tls, control};
@@ -88,7 +88,7 @@ void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl&
               std::bind_front(start_recorder, std::cref(current), std::ref(events), std::ref(spans));
         return access;
       });
-  uploader_ = std::make_unique<Uploader>(*spool_, *local_payloads_, current);
+  uploader_ = std::make_unique<Uploader>(*spool_, *local_payloads_, spool_->payloads().path(), current);
 }
 
 void SpoolSide::use(const config::Config& config) {

@@ -27,11 +27,6 @@ bool is_for_step(const SpooledPublish& publish, std::string_view step) {
 
 }  // namespace
 
-std::string message_id_of(const SpooledPublish& publish) {
-  const auto header = proto::decode_content_header(publish.header);
-  return header ? std::string(header.value().text(proto::message_id)) : std::string();
-}
-
 bool needs_queue(const SpooledPublish& publish) {
   if (publish.mandatory) return true;
   const auto header = proto::decode_content_header(publish.header);

@@ -6,15 +6,12 @@
 #include <cstdint>
 #include <string_view>
 
-#include "daemon/spool/disk_lane.h"
+#include "daemon/spool/backlog.h"
 #include "proto/bytes.h"
 
 namespace bellhop {
 
 inline constexpr std::string_view spooled_header = "x-bellhop-spooled";
-
-// Empty: it has none.
-std::string message_id_of(const SpooledPublish& publish);
 
 // It must not be discarded as unroutable: it is mandatory, or on its way to the current step of its slip.
 // Older versions spooled a slip's start without `mandatory`.

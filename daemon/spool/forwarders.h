@@ -8,18 +8,18 @@
 #include <mutex>
 #include <thread>
 
-#include "daemon/spool/disk_spool.h"
 #include "daemon/spool/forwarder.h"
 
 namespace bellhop {
 
 class Forwarders {
  public:
-  // Begins with what waits. The spool outlives it.
-  Forwarders(DiskSpool& spool, Forwarder::Access access) : spool_(spool), access_(std::move(access)) {
-    spool_.watch([this](DiskLane& lane) { wake(lane); });
+  // Begins with what waits. The lanes and the memory outlive it.
+  Forwarders(Backlogs& lanes, BrokerMemory& memory, Forwarder::Access access)
+      : lanes_(lanes), memory_(memory), access_(std::move(access)) {
+    lanes_.watch([this](Backlog& lane) { wake(lane); });
   }
-  ~Forwarders() { spool_.watch({}); }
+  ~Forwarders() { lanes_.watch({}); }
   Forwarders(const Forwarders&) = delete;
   Forwarders& operator=(const Forwarders&) = delete;
 
@@ -43,19 +43,20 @@ class Forwarders {
     return std::any_of(forwarders_.begin(), forwarders_.end(),
                        [](const auto& each) { return each.second->is_getting_on(); });
   }
-  void wake(DiskLane& lane) {
+  void wake(Backlog& lane) {
     const std::lock_guard<std::mutex> lock(mutex_);
     std::unique_ptr<Forwarder>& forwarder = forwarders_[&lane];
     if (forwarder == nullptr)
-      forwarder = std::make_unique<Forwarder>(spool_.broker_memory(), lane, access_);
+      forwarder = std::make_unique<Forwarder>(memory_, lane, access_);
     else
       forwarder->wake();
   }
 
-  DiskSpool& spool_;
+  Backlogs& lanes_;
+  BrokerMemory& memory_;
   const Forwarder::Access access_;
   std::mutex mutex_;
-  std::map<DiskLane*, std::unique_ptr<Forwarder>> forwarders_;  // under the lock
+  std::map<Backlog*, std::unique_ptr<Forwarder>> forwarders_;  // under the lock
 };
 
 }  // namespace bellhop

@@ -11,8 +11,8 @@
 #include <set>
 #include <string>
 
+#include "daemon/spool/backlog.h"
 #include "daemon/spool/broker_memory.h"
-#include "daemon/spool/disk_lane.h"
 #include "daemon/spool/redeclare.h"
 
 namespace bellhop {
@@ -22,7 +22,7 @@ class RequiredDeclarations {
   static constexpr uint16_t channel = 4;
 
   // All outlive it.
-  RequiredDeclarations(BrokerMemory& memory, const DiskLane& lane, SkippedDeclarations& skipped, Outbox& out)
+  RequiredDeclarations(BrokerMemory& memory, const Backlog& lane, SkippedDeclarations& skipped, Outbox& out)
       : memory_(memory), lane_(lane), channel_(channel, out), redeclarer_(channel_, skipped, lane.vhost) {}
   ~RequiredDeclarations();
   RequiredDeclarations(const RequiredDeclarations&) = delete;
@@ -61,7 +61,7 @@ class RequiredDeclarations {
   void load();
 
   BrokerMemory& memory_;
-  const DiskLane& lane_;
+  const Backlog& lane_;
   PrivateChannel channel_;
   Redeclarer redeclarer_;
   uint64_t version_ = 0;

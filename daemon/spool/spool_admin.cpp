@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "daemon/spool/forwarded_message.h"
+#include "proto/content_header.h"
 
 namespace bellhop {
 
@@ -51,7 +51,8 @@ Result<std::vector<SpoolEntry>> SpoolAdmin::list(const SpoolSelection& which, ui
       }
       shown.exchange = publish->exchange;
       shown.routing_key = publish->routing_key;
-      shown.message_id = message_id_of(*publish);
+      if (const auto header = proto::decode_content_header(publish->header))
+        shown.message_id = header.value().text(proto::message_id);
       shown.accepted_ms = entry.accepted_ms;
       shown.age_ms = now_ms - std::min(now_ms, entry.spooled_ms);
       shown.is_set_aside = entry.is_set_aside;
@@ -86,12 +87,7 @@ Result<uint64_t> SpoolAdmin::change_all(Kind kind, const SpoolSelection& which,
     };
     const auto done = disk_.run(kind, change_page, [&](const Result<void>& outcome) {
       if (!outcome && kind == Kind::write) return;  // what a read removed is gone all the same
-      for (const auto& [lane, change] : changes) {
-        if (lane->waiting == 0) lane->oldest_spooled_ms = spool_.now_ms();
-        if (change.waiting < 0) ++lane->revision;
-        lane->apply(change);
-        if (change.waiting != 0) lane->notify_watcher();
-      }
+      for (const auto& [lane, change] : changes) lane->count_command(change);
     });
     if (!done) return Error{done.error()};
     if (kind == Kind::read && !changes.empty()) {
@@ -134,7 +130,7 @@ Result<uint64_t> SpoolAdmin::drop(const SpoolSelection& which) {
   for (const DiskLane* lane : spool_.lanes()) {
     if (lane->parent != nullptr) continue;
     const uint64_t version = spool_.broker_memory_.required_version(lane->vhost);
-    if (lane->is_empty()) spool_.broker_memory_.release(lane->vhost, version);
+    if (lane->counts.is_empty()) spool_.broker_memory_.release(lane->vhost, version);
   }
   return dropped;
 }

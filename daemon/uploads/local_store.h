@@ -10,6 +10,6 @@
 namespace bellhop {
 
 // Touches no file, and starts no thread before its first transfer.
-std::shared_ptr<StoreBackend> make_local_store(const std::string& spool_path);
+std::shared_ptr<StoreBackend> make_local_store(const std::string& folder);
 
 }  // namespace bellhop

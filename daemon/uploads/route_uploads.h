@@ -17,7 +17,6 @@
 #include "daemon/claims/stored_claim.h"
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/transfer_slots.h"
-#include "daemon/spool/payload_folder.h"
 #include "daemon/spool/upload_queue.h"
 
 namespace bellhop {
@@ -36,14 +35,15 @@ class RouteUploads {
   };
   struct Shared {
     StoreBackend& local;
-    const PayloadFolder& folder;
+    std::string folder;  // of the local payloads
     std::shared_ptr<Executor> executor;
     std::map<std::string, StoreShare> stores{};
     std::minstd_rand random{std::random_device()()};
   };
 
   // Both outlive it. Its end aborts the uploads, and removes what no moved message may name.
-  RouteUploads(DiskLane& lane, Shared& shared) : lane_(lane), shared_(shared), revision_(lane.revision) {}
+  RouteUploads(UploadQueue& lane, Shared& shared)
+      : lane_(lane), shared_(shared), revision_(lane.counts.revision()) {}
   RouteUploads(const RouteUploads&) = delete;
   RouteUploads& operator=(const RouteUploads&) = delete;
 
@@ -52,7 +52,7 @@ class RouteUploads {
   // Call it after the executor's tasks, and several times a second while is_busy(). True: call it again at
   // once. Error: the spool cannot be read or written.
   Result<bool> advance(const Snapshot& snapshot);
-  bool is_busy() const { return lane_.waiting != 0 || !jobs_.empty(); }
+  bool is_busy() const { return lane_.counts.waiting() != 0 || !jobs_.empty(); }
   // How many uploads it has begun.
   uint64_t starts() const { return starts_; }
   // The latest attempt has failed.
@@ -83,7 +83,7 @@ class RouteUploads {
   void set_aside(uint64_t id, std::string reason);
   Result<void> move_uploaded();
 
-  DiskLane& lane_;
+  UploadQueue& lane_;
   Shared& shared_;
   std::map<uint64_t, Job> jobs_;  // by the messages' ids
   uint64_t read_to_id_ = 0, revision_;

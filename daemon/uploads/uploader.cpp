@@ -6,9 +6,9 @@
 
 namespace bellhop {
 
-Uploader::Uploader(DiskSpool& spool, StoreBackend& local, const CurrentSnapshot& current)
-    : spool_(spool), current_(current), shared_{local, spool.payloads(), executor_} {
-  spool_.watch_uploads([this](DiskLane& lane) { wake(lane); });
+Uploader::Uploader(Backlogs& spool, StoreBackend& local, std::string folder, const CurrentSnapshot& current)
+    : spool_(spool), current_(current), shared_{local, std::move(folder), executor_} {
+  spool_.watch_uploads([this](UploadQueue& lane) { wake(lane); });
 }
 
 Uploader::~Uploader() {
@@ -24,7 +24,7 @@ void Uploader::finish(std::chrono::milliseconds at_most) {
     std::this_thread::sleep_for(look_again);
 }
 
-void Uploader::wake(DiskLane& lane) {
+void Uploader::wake(UploadQueue& lane) {
   ++unseen_wakes_;
   executor_->post([this, &lane] {
     const auto [route, is_new] = routes_.try_emplace(&lane, lane, shared_);

@@ -11,7 +11,6 @@
 #include <thread>
 
 #include "daemon/base/waiting_executor.h"
-#include "daemon/spool/disk_spool.h"
 #include "daemon/uploads/route_uploads.h"
 
 namespace bellhop {
@@ -19,8 +18,8 @@ namespace bellhop {
 class Uploader {
  public:
   // Begins with what waits. All outlive it. Its destruction aborts the uploads, which start again at the next
-  // start.
-  Uploader(DiskSpool& spool, StoreBackend& local, const CurrentSnapshot& current);
+  // start. `folder` has the files of `local`.
+  Uploader(Backlogs& spool, StoreBackend& local, std::string folder, const CurrentSnapshot& current);
   ~Uploader();
   Uploader(const Uploader&) = delete;
   Uploader& operator=(const Uploader&) = delete;
@@ -30,11 +29,11 @@ class Uploader {
   void finish(std::chrono::milliseconds at_most);
 
  private:
-  void wake(DiskLane& lane);
+  void wake(UploadQueue& lane);
   void run();
   std::chrono::milliseconds advance();
 
-  DiskSpool& spool_;
+  Backlogs& spool_;
   const CurrentSnapshot& current_;
   const std::shared_ptr<WaitingExecutor> executor_ = std::make_shared<WaitingExecutor>();
   std::atomic<uint64_t> unseen_wakes_{0};
@@ -42,7 +41,7 @@ class Uploader {
 
   // Its thread.
   RouteUploads::Shared shared_;
-  std::map<DiskLane*, RouteUploads> routes_;
+  std::map<UploadQueue*, RouteUploads> routes_;
   std::list<RouteUploads*> turns_;  // the first one gets a store's next free place
   bool is_stopped_ = false;
 

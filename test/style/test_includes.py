@@ -98,7 +98,8 @@ MAY_INCLUDE = {
                           "daemon/traces", "daemon/topology"],
     "daemon/cli/fleet": [*COMMON, "daemon/broker", "daemon/claims/remote", "daemon/cli/inspect", "daemon/pipeline",
                          "daemon/topology"],
-    "daemon/cli/spool": [*COMMON, "daemon/app", "daemon/claims", "daemon/cli", "daemon/cli/inspect", "daemon/uploads"],
+    "daemon/cli/spool": [*COMMON, "daemon/app", "daemon/claims", "daemon/cli", "daemon/cli/inspect", "daemon/spool",
+                         "daemon/uploads"],
     "daemon": [*COMMON, "daemon/app", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell", "daemon/cli/spool",
                "daemon/cli/parser", "daemon/cli/doctor", "daemon/cli/fleet"],
 }

@@ -18,6 +18,7 @@
 #include "daemon/cli/inspect/words.h"
 #include "daemon/cli/spool_access.h"
 #include "daemon/os/errno_text.h"
+#include "daemon/spool/payload_folder.h"
 #include "daemon/uploads/local_store.h"
 #include "proto/itinerary.h"
 
@@ -147,7 +148,7 @@ class SpoolCommand {
   Result<FoundObject> find_payload(const SpoolEntry& entry, const WantedObject& wanted) {
     if (entry.local_store.empty()) return search_->find({wanted}).front();
     if (local_.backend == nullptr)
-      local_.backend = make_local_store(config_.spool.value_or(config::Spool()).path);
+      local_.backend = make_local_store(PayloadFolder(config_.spool.value_or(config::Spool()).path).path());
     const auto real = std::ranges::find(config_.stores, entry.local_store, &config::Store::name);
     if (real != config_.stores.end()) {
       auto transforms = Transforms::of(*real, config_.limits);

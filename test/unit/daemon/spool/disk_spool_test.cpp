@@ -160,7 +160,7 @@ TEST_CASE("an owed declaration calls for a forwarder, also after a restart", "[s
   const TestFolder folder;
   const std::string vhost = GENERATE("/", " with 2 blanks ");
   Texts called;
-  const auto watcher = [&called](const DiskLane& lane) { called.push_back(lane.vhost); };
+  const auto watcher = [&called](const Backlog& lane) { called.push_back(lane.vhost); };
   auto spool = folder.open();
   spool->watch(watcher);
   spool->broker_memory().note_opened("idle", {{1}, {2}});
@@ -181,10 +181,10 @@ TEST_CASE("a lane is nearly through with at most 512 messages that the broker is
   const auto spool = folder.open();
   DiskLane& lane = spool->lane("/");
   REQUIRE(append(lane, std::vector(513, publish("a"))));
-  lane.note_catching_up(true);
+  lane.counts.note_catching_up(true, lane.now_ms());
   CHECK_FALSE(lane.is_nearly_through());
-  lane.note_overtaken(1, lane.revision);
+  lane.counts.note_overtaken(1, lane.counts.revision());
   CHECK(lane.is_nearly_through());
-  lane.note_catching_up(false);
+  lane.counts.note_catching_up(false, lane.now_ms());
   CHECK_FALSE(lane.is_nearly_through());
 }

@@ -127,7 +127,7 @@ struct Rig {
   // Once the disk has what the sender has told it.
   bool is_in_use() {
     REQUIRE(lane.read_waiting(0, 1, 1));
-    return lane.is_in_use();
+    return lane.counts.is_in_use();
   }
   // As an operator does.
   void drop_oldest() {
@@ -421,7 +421,7 @@ TEST_CASE("a refused message does not keep the lane in use, but a later one does
   GENERATE(false, true) ? rig.nack(1) : rig.give_back(1);
   CHECK(rig.run().empty());
   CHECK_FALSE(rig.is_in_use());
-  CHECK_FALSE(rig.lane.is_empty());
+  CHECK_FALSE(rig.lane.counts.is_empty());
   CHECK_FALSE(rig.sender->is_done());
 
   rig.add({"b"});
@@ -495,7 +495,7 @@ TEST_CASE("a lane stands for 10,000 held messages for five minutes in all", "[sp
   rig.nack_all();
   CHECK(rig.reasons() == Texts{"the broker refused it (basic.nack)"});
   CHECK_FALSE(rig.is_in_use());
-  CHECK(rig.lane.waiting == held_max);
+  CHECK(rig.lane.counts.waiting() == held_max);
 }
 
 TEST_CASE("returned plain messages wait for their queue behind one scout", "[spool][forwarder]") {
@@ -506,7 +506,7 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
   for (uint64_t tag = 1; tag <= 3; ++tag) rig.give_back(tag);
   CHECK(rig.run().empty());
   CHECK(rig.waiting() == Texts{"a", "b", "c"});
-  CHECK(rig.lane.without_queue == 3);
+  CHECK(rig.lane.counts.without_queue() == 3);
   CHECK_FALSE(rig.is_in_use());
   CHECK_FALSE(rig.sender->is_done());
   CHECK_FALSE(rig.sender->take_missed_queue());
@@ -535,7 +535,7 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
     CHECK(rig.run() == Texts{"b", "c"});
     rig.give_back(4);
     rig.give_back(5);
-    CHECK(rig.lane.without_queue == 2);
+    CHECK(rig.lane.counts.without_queue() == 2);
     rig.now_ms = grace_ms;
     CHECK(rig.run() == Texts{"b"});
     rig.give_back(6);
@@ -553,7 +553,7 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
   }
   SECTION("the next connection sends them all again") {
     rig.reconnect();
-    CHECK(rig.lane.without_queue == 0);
+    CHECK(rig.lane.counts.without_queue() == 0);
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
     CHECK(rig.run() == Texts{"b", "c"});
@@ -563,7 +563,7 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
   CHECK(rig.waiting().empty());
   CHECK(rig.reasons().empty());
   CHECK(rig.sender->is_done());
-  CHECK(rig.lane.without_queue == 0);
+  CHECK(rig.lane.counts.without_queue() == 0);
   CHECK(rig.spool->state().discarded == discarded_count);
 }
 
