@@ -26,7 +26,7 @@ target_compile_definitions(bellhop_daemon PRIVATE $<$<BOOL:${BELLHOP_XXH_DISPATC
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${CURL_INCLUDE_DIR})
 # So is libmicrohttpd's, when somebody first connects to an admin listener (httpio/microhttpd_library.h).
 target_include_directories(bellhop_daemon SYSTEM PRIVATE ${MICROHTTPD_INCLUDE_DIR})
-# And SQLite, when a spool is configured (spool/sqlite_library.h).
+# And SQLite, when a spool is configured (spool/disk/sqlite_library.h).
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${SQLITE_INCLUDE_DIR})
 # And libzstd, for the first compressed payload (claims/codec/zstd_library.h).
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${ZSTD_INCLUDE_DIR})

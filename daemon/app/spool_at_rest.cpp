@@ -2,8 +2,8 @@
 
 #include <spdlog/spdlog.h>
 
-#include "daemon/spool/spool_owner.h"
-#include "daemon/spool/sqlite_library.h"
+#include "daemon/spool/disk/spool_owner.h"
+#include "daemon/spool/disk/sqlite_library.h"
 
 namespace bellhop {
 

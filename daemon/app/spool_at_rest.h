@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "daemon/spool/disk_spool.h"
+#include "daemon/spool/disk/disk_spool.h"
 
 namespace bellhop {
 

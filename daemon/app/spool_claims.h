@@ -6,7 +6,7 @@
 
 #include "config/config.h"
 #include "daemon/claims/renew_payloads.h"
-#include "daemon/spool/spool_admin.h"
+#include "daemon/spool/disk/spool_admin.h"
 
 namespace bellhop {
 

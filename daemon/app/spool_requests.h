@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/spool/spool_admin.h"
+#include "daemon/spool/disk/spool_admin.h"
 
 namespace bellhop {
 

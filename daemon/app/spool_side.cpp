@@ -10,7 +10,7 @@
 #include "daemon/os/random_bytes.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/runs/event_sender.h"
-#include "daemon/spool/spool_disk.h"
+#include "daemon/spool/disk/spool_disk.h"
 #include "daemon/traces/span_sender.h"
 #include "daemon/uploads/local_store.h"
 #include "daemon/uploads/uploader.h"

@@ -11,8 +11,8 @@
 #include "daemon/base/thread_pool.h"
 #include "daemon/claims/renew_payloads.h"
 #include "daemon/proxy/context/snapshot.h"
-#include "daemon/spool/disk_spool.h"
-#include "daemon/spool/forwarders.h"
+#include "daemon/spool/disk/disk_spool.h"
+#include "daemon/spool/forward/forwarders.h"
 #include "proto/result.h"
 
 namespace bellhop {

@@ -15,7 +15,7 @@
 #include "daemon/httpio/curl_library.h"
 #include "daemon/httpio/microhttpd_library.h"
 #include "daemon/os/shared_library.h"
-#include "daemon/spool/sqlite_library.h"
+#include "daemon/spool/disk/sqlite_library.h"
 #include "proto/rabbitmq_c.h"
 
 namespace bellhop {

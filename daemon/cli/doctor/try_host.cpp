@@ -23,11 +23,11 @@
 #include "daemon/os/errno_text.h"
 #include "daemon/os/scratch_file.h"
 #include "daemon/os/socket_address.h"
-#include "daemon/spool/payload_folder.h"
-#include "daemon/spool/spool_disk.h"
-#include "daemon/spool/spool_folder.h"
-#include "daemon/spool/spool_owner.h"
-#include "daemon/spool/sqlite_library.h"
+#include "daemon/spool/disk/payload_folder.h"
+#include "daemon/spool/disk/spool_disk.h"
+#include "daemon/spool/disk/spool_folder.h"
+#include "daemon/spool/disk/spool_owner.h"
+#include "daemon/spool/disk/sqlite_library.h"
 
 namespace bellhop {
 

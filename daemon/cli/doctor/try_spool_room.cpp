@@ -8,8 +8,8 @@
 #include "config/always_spooled.h"
 #include "daemon/base/size_text.h"
 #include "daemon/cli/admin_client.h"
-#include "daemon/spool/payload_folder.h"
-#include "daemon/spool/spool_disk.h"
+#include "daemon/spool/disk/payload_folder.h"
+#include "daemon/spool/disk/spool_disk.h"
 
 namespace bellhop {
 

@@ -18,7 +18,7 @@
 #include "daemon/cli/inspect/words.h"
 #include "daemon/cli/spool_access.h"
 #include "daemon/os/errno_text.h"
-#include "daemon/spool/payload_folder.h"
+#include "daemon/spool/disk/payload_folder.h"
 #include "daemon/uploads/local_store.h"
 #include "proto/itinerary.h"
 

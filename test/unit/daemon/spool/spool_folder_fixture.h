@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "daemon/base/executor.h"
-#include "daemon/spool/spool_admin.h"
+#include "daemon/spool/disk/spool_admin.h"
 #include "test/support/catch.h"
 
 namespace bellhop::test {
