@@ -91,6 +91,38 @@ class Broker {
     });
   }
 
+  // For a client that needs no search. The login is still to come.
+  Peer& accept(const void* sidecar) {
+    Peer& peer = peers_.emplace_back(
+        Peer{std::make_shared<Wire>(clock_, "broker-" + std::to_string(peers_.size() + 1)), sidecar});
+    Wire& wire = *peer.wire;
+    wire.capacity_bytes = socket_bytes;
+    wire.read_bytes_max = read_bytes_max;
+    wire.ends_unread = true;
+    wire.delay_to_peer_ms = wire.delay_from_peer_ms = [this] { return latency_ms(); };
+    wire.on_frame = [this, &peer](const proto::Frame& frame) {
+      if (frame.channel == 0) return on_connection_frame(peer, frame);
+      peer.state == Peer::State::open ? on_frame(peer, frame) : note_lost(peer, frame);
+    };
+    wire.after_read = [this, &peer] {
+      for (auto& [id, channel] : peer.channels) {
+        for (auto& [confirm, message] : std::exchange(channel.unsent_confirms, {}))
+          peer.confirmed.emplace(peer.wire->write(std::move(confirm)), std::move(message));
+      }
+      // A queue takes a moment. The other clients' stories would only become slower by that.
+      if (confirm_ms_max != 0) {
+        send_acks_later(peer);
+      } else if (peer.name.starts_with("publisher")) {
+        clock_.after(clock_.below(6), [this, &peer] { send_acks(peer); });
+      } else {
+        send_acks(peer);
+      }
+      deliver();
+    };
+    wire.on_end = [this, &peer] { end_connection(peer, true); };
+    return peer;
+  }
+
   // --- incidents ---
   // Breaks these connections at once, with all that is on its way.
   void cut(const std::function<bool(const Peer&)>& is_chosen) {
@@ -306,37 +338,6 @@ class Broker {
   }
 
   // --- connections ---
-
-  Peer& accept(const void* sidecar) {
-    Peer& peer = peers_.emplace_back(
-        Peer{std::make_shared<Wire>(clock_, "broker-" + std::to_string(peers_.size() + 1)), sidecar});
-    Wire& wire = *peer.wire;
-    wire.capacity_bytes = socket_bytes;
-    wire.read_bytes_max = read_bytes_max;
-    wire.ends_unread = true;
-    wire.delay_to_peer_ms = wire.delay_from_peer_ms = [this] { return latency_ms(); };
-    wire.on_frame = [this, &peer](const proto::Frame& frame) {
-      if (frame.channel == 0) return on_connection_frame(peer, frame);
-      peer.state == Peer::State::open ? on_frame(peer, frame) : note_lost(peer, frame);
-    };
-    wire.after_read = [this, &peer] {
-      for (auto& [id, channel] : peer.channels) {
-        for (auto& [confirm, message] : std::exchange(channel.unsent_confirms, {}))
-          peer.confirmed.emplace(peer.wire->write(std::move(confirm)), std::move(message));
-      }
-      // A queue takes a moment. The other clients' stories would only become slower by that.
-      if (confirm_ms_max != 0) {
-        send_acks_later(peer);
-      } else if (peer.name.starts_with("publisher")) {
-        clock_.after(clock_.below(6), [this, &peer] { send_acks(peer); });
-      } else {
-        send_acks(peer);
-      }
-      deliver();
-    };
-    wire.on_end = [this, &peer] { end_connection(peer, true); };
-    return peer;
-  }
 
   void on_connection_frame(Peer& peer, const proto::Frame& frame) {
     namespace method = proto::method;

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "test/unit/daemon/proxy/stories/standby/story.h"
+#include "test/unit/daemon/spool/stories/story.h"
 
 namespace bellhop::test::model {
 
@@ -20,6 +21,7 @@ inline constexpr std::array ranges{
     Range{third_range_first_seed, 18, play_story},
     Range{standby_range_first_seed, 17, play_standby_story},
     Range{always_range_first_seed, 8, play_standby_story},
+    Range{forwarding_range_first_seed, 10, play_forwarding_story},
 };
 
 inline const Range& range_of(uint64_t seed) {
