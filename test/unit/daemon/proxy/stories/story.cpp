@@ -728,17 +728,7 @@ void Story::connect_checks() {
 
 PlayedStory play_story(uint64_t seed, const StoryOptions& options) {
   Story story(seed);
-  for (const std::string_view name : story.trait_names) {
-    for (const std::string& text : options.without) {
-      if (name.find(text) != std::string_view::npos) return {};
-    }
-  }
-  Clock& clock = story.clock();
-  clock.wants_frames = options.makes_digest || options.records_frames;
-  clock.records_frames = options.records_frames;
-  if (options.records_frames) clock.lines_max = 5000;
-  std::string fault = story.play();
-  return {std::move(fault), clock.record, clock.digest, story.trait_names, clock.excuses_used};
+  return play_unless_skipped(story, story.clock(), options);
 }
 
 }  // namespace bellhop::test::model

@@ -11,6 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "test/unit/daemon/proxy/model_clock.h"
+
 namespace bellhop::test::model {
 
 // The seeds from here on have further habits and clients (second_range.h). Each range has its own random
@@ -32,6 +34,21 @@ struct PlayedStory {
   std::set<std::string_view> trait_names;
   std::set<std::string_view> excuses;  // see manual.h
 };
+
+// For a story of any range, which has chosen its traits.
+template <typename AnyStory>
+PlayedStory play_unless_skipped(AnyStory& story, Clock& clock, const StoryOptions& options) {
+  for (const std::string_view name : story.trait_names) {
+    for (const std::string& text : options.without) {
+      if (name.find(text) != std::string_view::npos) return {};
+    }
+  }
+  clock.wants_frames = options.makes_digest || options.records_frames;
+  clock.records_frames = options.records_frames;
+  if (options.records_frames) clock.lines_max = 5000;
+  std::string fault = story.play();
+  return {std::move(fault), clock.record, clock.digest, story.trait_names, clock.excuses_used};
+}
 
 // No other thread may run meanwhile, because it sets the process's clock.
 PlayedStory play_story(uint64_t seed, const StoryOptions& options);
