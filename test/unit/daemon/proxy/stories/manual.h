@@ -92,5 +92,18 @@ inline constexpr std::string_view offset_hop =
 // copying its payload to failed_store, as it does during a drain.
 inline constexpr std::string_view orphaned_result =
     "the result of a worker that has left is parked without a copy";
+// The broker goes while bellhop fetches the payload of a delivery that needs an ack. bellhop then closes its
+// client at once, and does not wait for the payloads of the no_ack deliveries behind that one.
+inline constexpr std::string_view claim_behind_job =
+    "at the broker's loss, a no_ack claim behind a job's fetch is not waited for";
+// A slow client has not read its close-ok yet, and a no_ack delivery becomes ready: its payload has come, or
+// a blocked broker has sent it. bellhop writes that delivery behind the close-ok, where no library reads it.
+inline constexpr std::string_view delivery_behind_close_ok =
+    "a no_ack delivery follows the connection's close-ok";
+// The parks of a closing consumer fill the socket of a blocked broker. If that consumer has ever published
+// without confirms, Upstream::has_unsent_publishes() takes them for its publishes, so it gets no early
+// close-ok.
+inline constexpr std::string_view parks_taken_for_publishes =
+    "a consumer that has published waits out an alarm if its parks fill the socket";
 
 }  // namespace bellhop::test::model::known

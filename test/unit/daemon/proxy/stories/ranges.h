@@ -3,7 +3,9 @@
 
 #include <array>
 
+#include "test/unit/daemon/proxy/stories/ending/story.h"
 #include "test/unit/daemon/proxy/stories/standby/story.h"
+#include "test/unit/daemon/proxy/stories/twins.h"
 #include "test/unit/daemon/spool/stories/story.h"
 
 namespace bellhop::test::model {
@@ -22,6 +24,8 @@ inline constexpr std::array ranges{
     Range{standby_range_first_seed, 17, play_standby_story},
     Range{always_range_first_seed, 8, play_standby_story},
     Range{forwarding_range_first_seed, 10, play_forwarding_story},
+    Range{ending_range_first_seed, 20, play_ending_story},
+    Range{twins_range_first_seed, 2, play_twins_story},
 };
 
 inline const Range& range_of(uint64_t seed) {
