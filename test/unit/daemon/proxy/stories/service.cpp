@@ -34,6 +34,7 @@ void Service::enqueue(char kind, const std::string& queue) {
   Message message{"", queue, {}, item.payload};
   Buffer fields;
   if (clock_.one_in(kind == 'a' ? 2 : 3)) {
+    item.is_claim = true;
     item.is_unreadable = kind == 't' && clock_.one_in(6);
     const std::string key =
         store_.add(item.payload, epoch_ms(), item.is_unreadable ? State::missing : State::whole);
@@ -174,6 +175,7 @@ void Service::have_mishap(Life& life) {
   const std::string& name = life.client->name;
   const auto note = [&](const char* what) {
     clock_.note(name + ", channel " + std::to_string(channel.id) + ": " + what);
+    channel.was_disturbed = true;
   };
   const uint64_t kind = clock_.below(9);
   if (kind < 3) {
@@ -196,6 +198,7 @@ void Service::have_mishap(Life& life) {
           ->first;
   if (kind == 4) {
     note("the broker cancels a queue's consumers");
+    life.channels.at(1)->was_disturbed = true;
     sidecar_.broker.cancel_consumers(queue);
   } else if (kind == 5) {
     note("it cancels a consumer");
@@ -221,7 +224,7 @@ void Service::on_frame(Life& life, const proto::Frame& frame) {
   namespace method = proto::method;
   const uint32_t number = method_of(frame);
   if (number == method::connection_close) {
-    life.has_left = true;
+    life.was_told_close = !std::exchange(life.has_left, true);
     life.client->send(connection_close_ok());
     return end(life);
   }
@@ -357,7 +360,11 @@ void Service::on_settled(const Message& message, const Broker::Peer& peer, Broke
   Channel& channel = channel_of(message, peer);
   Item& item = *item_of(message);
   const std::string id = message.id();
-  if (item.queue == alert_queue) return void(item.channel = &channel);
+  if (item.queue == alert_queue) {
+    item.channel = &channel;
+    item.sent_ms = clock_.now_ms;
+    return;
+  }
   if (how == Broker::Settled::requeued) return on_taken_back(message, peer);
   const auto said = channel.settlements.find(message.tag);
   if (said == channel.settlements.end()) {
@@ -440,6 +447,32 @@ void Service::judge_result(const std::string& id, const Item& result) {
                 id + " is lost, and no incident has hit it");
 }
 
+// An incident that ends the connection still lets bellhop hand over or park most alerts.
+bool Service::is_lost_to_incident(const Item& alert) const {
+  const Channel& channel = *alert.channel;
+  if (!was_cut_off(channel)) return false;
+  const Client& client = *channel.life->client;
+  const Broker::Peer& peer = *client.peer();
+  if (sidecar_.killed_ms(alert.sent_ms, client.wire->closed_ms()) != UINT64_MAX || client.was_killed())
+    return true;
+  // A blocked broker reads neither a cancel nor a close.
+  if (peer.was_blocked && (client.was_drained() || !channel.life->was_told_close)) return true;
+  if (!client.has_lost_broker()) return false;
+  const bool was_in_transit =
+      peer.was_severed && alert.sent_ms + sidecar_.broker.latency_ms_max >= peer.lost_ms;
+  const bool may_have_been_parking = channel.was_disturbed || channel.ended_ms != UINT64_MAX ||
+                                     !channel.life->was_told_close || client.was_drained();
+  // Only a claim stays behind a payload that has not come.
+  return was_in_transit || may_have_been_parking ||
+         (alert.is_claim && std::ranges::any_of(items_, [&](const auto& each) {
+            const Item& earlier = each.second;
+            const Store::History& history = store_.history_of(earlier.payload);
+            return earlier.queue == alert_queue && earlier.channel == &channel && earlier.is_claim &&
+                   earlier.sent_ms <= alert.sent_ms && history.fetched_ms >= peer.lost_ms &&
+                   (history.has_failed_read || store_.latency_ms_max > Closing::republish_wait_ms / 2);
+          }));
+}
+
 // The end of its channel alone must not lose it.
 void Service::judge_alert(const std::string& id, const Item& alert) {
   if (alert.ends != 0) return;
@@ -447,10 +480,18 @@ void Service::judge_alert(const std::string& id, const Item& alert) {
   const bool has_met_closed_socket = channel.life->has_dropped_socket && channel.ended_ms == UINT64_MAX;
   // A session whose client has left does not wait out an alarm if that client had consumers with acks.
   const bool has_blocked_park = channel.life->has_left && sidecar_.broker.has_blocked_park(id);
-  clock_.expect(excuses_loss(clock_, alert.was_park_refused, manual::lost_park) ||
-                    excuses_loss(clock_, has_met_closed_socket || has_blocked_park || was_cut_off(channel),
-                                 manual::no_ack_losses),
-                id + " is neither handed over nor parked");
+  const bool is_behind_task = alert.is_claim && channel.life->client->has_lost_broker() &&
+                              std::ranges::any_of(channel.given_back, [&](const auto& each) {
+                                const Item& task = items_.at(each.second);
+                                return task.is_claim && store_.history_of(task.payload).fetched_ms >=
+                                                            channel.life->client->peer()->lost_ms;
+                              });
+  clock_.expect(
+      excuses_loss(clock_, alert.was_park_refused, manual::lost_park) ||
+          excuses_loss(clock_, has_met_closed_socket || has_blocked_park || is_lost_to_incident(alert),
+                       manual::no_ack_losses) ||
+          clock_.excuses(is_behind_task, known::claim_behind_job),
+      id + " is neither handed over nor parked");
 }
 
 void Service::judge() {

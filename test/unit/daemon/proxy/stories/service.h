@@ -51,11 +51,13 @@ class Service {
     uint32_t awaited = 0;  // the answer without which it sends nothing
     uint16_t deserved_code = 0;
     bool was_timed_out = false;
+    bool was_disturbed = false;  // it or one of its consumers has begun to end
     uint64_t ended_ms = UINT64_MAX;
   };
   struct Life {  // of one connection
     std::optional<Client> client;
     std::map<uint16_t, Channel*> channels;  // the latest of each number
+    bool was_told_close = false;            // before it had left
     bool is_act_planned = false, has_left = false, has_dropped_socket = false, is_over = false;
   };
   // A task, an alert or a result. The first letter of its id says which.
@@ -65,8 +67,9 @@ class Service {
     size_t number = 0;           // of a result's publish
     size_t ends = 0;             // it has arrived, was parked, or was settled without a requeue
     size_t spare_copies = 0;
+    uint64_t sent_ms = 0;  // of an alert, by the broker
     uint32_t outcome = 0;  // the method that has answered a result
-    bool is_unreadable = false, is_parked = false, was_park_refused = false;
+    bool is_claim = false, is_unreadable = false, is_parked = false, was_park_refused = false;
   };
 
   void enqueue(char kind, const std::string& queue);
@@ -89,6 +92,7 @@ class Service {
   bool is_unstored(const Item& result) const;
   bool has_dropped_result(const Channel& channel, size_t among_first) const;
   bool was_cut_off(const Channel& channel) const;
+  bool is_lost_to_incident(const Item& alert) const;
   void judge(const Channel& channel);
   void judge_result(const std::string& id, const Item& result);
   void judge_alert(const std::string& id, const Item& alert);
