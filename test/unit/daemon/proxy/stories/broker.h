@@ -307,6 +307,7 @@ class Broker {
   std::function<void(const Message&)> on_confirm_lost;
   std::function<void(const Message&)> on_refused;  // by a full queue, or for want of a queue or a permission
   std::function<void(const Message&, const std::string& to)> on_routed;
+  std::function<void(const Peer&)> on_login;  // may be empty
   // If so, the message goes on as if there were no delivery limit.
   std::function<bool(const Message&)> may_reach_limit;
   // A story with exchanges and bindings sets these two. The second sees each frame of an open channel first,
@@ -366,6 +367,7 @@ class Broker {
   void log_in(Peer& peer, const proto::StartOk& start_ok) {
     const auto name = proto::find_field(Bytes(start_ok.client_properties).subspan(4), "connection_name");
     peer.name = proto::field_string(name.value()).value();
+    if (on_login) on_login(peer);
     const size_t password_at = start_ok.response.rfind('\0') + 1;
     peer.user = start_ok.response.substr(1, password_at - 2);
     if (start_ok.response.substr(password_at) == password) {

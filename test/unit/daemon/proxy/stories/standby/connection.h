@@ -66,9 +66,10 @@ class LibraryConnection {
     ask(channel, bare(id, proto::method::channel_open, 1));
     calls_.set_up(channel);
   }
-  // Adds a step.
-  void ask(Channel& channel, Buffer frame, OnReply on_reply = {}) {
-    channel.steps.emplace_back([this, &channel, frame = std::move(frame), on_reply = std::move(on_reply)] {
+  // Adds a step. `behind` follows the request without waiting for the reply.
+  void ask(Channel& channel, Buffer frame, OnReply on_reply = {}, Step behind = {}) {
+    channel.steps.emplace_back([this, &channel, frame = std::move(frame), on_reply = std::move(on_reply),
+                                behind = std::move(behind)] {
       const proto::Frame request = proto::whole_frame(frame);
       const auto topology = proto::decode_topology_method(request.payload);
       channel.awaited = topology ? topology->reply() : method_of(request) + 1;
@@ -79,8 +80,11 @@ class LibraryConnection {
         if (topology) stage_.topology.note_heard(*topology);
         if (on_reply) on_reply(reply);
       };
-      channel.record->asked_ms = clock_.now_ms;
+      const bool may_pass = topology && topology->is_declaration() && is_known && !topology->exclusive &&
+                            !record.has_long_declaration;
+      if (!may_pass) channel.record->asked_ms = clock_.now_ms;
       send(frame);
+      if (behind) behind();
     });
   }
   void send(const Buffer& frames) {
@@ -222,8 +226,8 @@ class LibraryConnection {
     clock_.expect(close.reply_code == proto::reply::not_found ? channel.expects_404
                                                               : is_refused(channel) || lacks_broker,
                   text);
+    if (is_closing_) return;  // a library then awaits only its close-ok, and tells its program nothing else
     channel.record->close_code = close.reply_code;
-    if (is_closing_) return;
     send(bare(channel.id, proto::method::channel_close_ok));
     if (channel.awaited != proto::method::channel_close_ok) open(channel.id);
   }

@@ -77,7 +77,9 @@ class Ledger {
                       !publish.channel->connection->has_long_declaration,
                   symptom::forgotten_declaration);
     expect(is_expected || excuses_loss(clock_, message.came_late, manual::unconfirmed_losses) ||
-               excuses_loss(clock_, is_unpromised, manual::spool_passed_by),
+               excuses_loss(clock_, is_unpromised, manual::spool_passed_by) ||
+               excuses_loss(clock_, lacks_declaration(publish) && publish.outcome != Outcome::acked,
+                            manual::spool_closes),
            publish, "finds no queue, although its publisher has declared one");
   }
   void on_acked(const Message& mail) {
@@ -132,16 +134,19 @@ class Ledger {
   void judge() {
     for (const ChannelRecord& channel : channels_) {
       std::string_view closed_by;  // the excuse of a publish that has cost the channel
+      const PublishRecord* closer = nullptr;
       for (const PublishRecord* const publish : channel.publishes) {
         check_copies(*publish);
         if (publish->mode == Mode::confirms) check_unanswered(*publish);
         if (publish->mode != Mode::plain) continue;
-        if (closed_by.empty() && channel.ended_ms != never) closed_by = why_it_closes(*publish);
+        if (closed_by.empty() && channel.ended_ms != never) closed_by = why_it_closes(*(closer = publish));
+        if (closed_by == manual::spool_outage) check_passing(*publish, *closer);
         if (publish->is_safe() || has_reached_broker(*publish)) continue;
         expect(excuses_loss(clock_, !closed_by.empty(), closed_by) || is_lost_with_connection(*publish),
                *publish, "is lost");
       }
     }
+    for (const ConnectionRecord& connection : connections_) check_links(connection);
   }
 
   bool is_always = false;  // spool.when
@@ -212,13 +217,31 @@ class Ledger {
       expect(each.claim.empty() || store_.payload_of(each.claim) == publish.payload, publish,
              "has lost its payload");
   }
+  // A publish of a spooling route passes a patient one, so that one's refusal does not take it along.
+  void check_passing(const PublishRecord& publish, const PublishRecord& refused) {
+    expect(publish.spools != Spools::yes || publish.was_appended || !refused.is_patient ||
+               has_lost_link(refused) || publish.may_stay_unread || publish.is_behind_request ||
+               is_behind_upload(publish, never, refused.begun_ms) ||
+               publish.whole_ms + turn_ms() >= std::min(refused.begun_ms + connect_timeout_ms,
+                                                        publish.channel->connection->unread_from_ms),
+           publish, "does not pass a publish that waits for the broker");
+  }
+  // Only with `always` may a session go on without a link that is blocked by an alarm.
+  void check_links(const ConnectionRecord& connection) {
+    for (const Broker::Peer& peer : broker_.peers()) {
+      clock_.expect(is_always || !peer.was_blocked || peer.name != connection.name || peer.lost_ms != never ||
+                        &peer == last_link(connection),
+                    connection.name + " gives up a link that is only blocked");
+    }
+  }
   // Also without a confirm, what was in flight at a broker's loss has to move to the spool.
   void check_unanswered(const PublishRecord& publish) {
     const ChannelRecord& channel = *publish.channel;
     const ConnectionRecord& connection = *channel.connection;
     if (publish.outcome != Outcome::none || publish.spools != Spools::yes || publish.was_appended ||
-        has_reached_broker(publish) || publish.may_stay_unread || connection.was_killed ||
-        connection.was_drained || publish.whole_ms >= connection.unread_from_ms || !has_lost_link(publish))
+        has_reached_broker(publish) || publish.may_stay_unread || publish.is_behind_request ||
+        connection.was_killed || connection.was_drained || publish.whole_ms >= connection.unread_from_ms ||
+        !has_lost_link(publish))
       return;
     const auto costs_channel = [](const PublishRecord* each) { return each->queue == no_exchange; };
     expect(std::ranges::any_of(channel.publishes, costs_channel) ||
@@ -256,6 +279,11 @@ class Ledger {
                  std::min(peer.wire->closed_ms(), clock_.now_ms);
     });
   }
+  // It has followed the declaration of its queue, and an outage has kept that from being made.
+  bool lacks_declaration(const PublishRecord& publish) const {
+    return publish.is_behind_request &&
+           outages.overlap(publish.begun_ms, std::min(publish.channel->ended_ms, clock_.now_ms));
+  }
   bool has_waited_for_broker(const PublishRecord& publish, uint64_t until_ms) const {
     const uint64_t due_ms = publish.begun_ms + connect_timeout_ms;
     return due_ms <= until_ms && outages.overlap(due_ms, until_ms);
@@ -280,6 +308,7 @@ class Ledger {
     if (publish.met_full_spool) return manual::spool_full;
     if (publish.met_failed_flush) return manual::spool_disk;
     if (publish.queue == no_exchange) return manual::unconfirmed_losses;
+    if (lacks_declaration(publish) && !publish.was_appended) return manual::spool_outage;
     if (publish.spools != Spools::no || has_reached_broker(publish) ||
         publish.number < channel.passed_count || !has_waited_for_broker(publish, channel.ended_ms))
       return {};
@@ -289,7 +318,7 @@ class Ledger {
         std::min({connection.spools_from_ms, connection.close_asked_ms, channel.asked_ms});
     if (impatient_ms == never || impatient_ms + connect_timeout_ms > channel.ended_ms) return {};
     expect(connection.spools_from_ms != never || channel.close_code != 0 ||
-               connection.was_closed_by_bellhop || connection.was_killed,
+               connection.was_closed_by_bellhop || connection.was_killed || has_lost_link(publish),
            publish, "is lost, although its client's close has succeeded");
     return manual::spool_outage;
   }
@@ -337,8 +366,12 @@ class Ledger {
       return true;
     if (excuses_loss(clock_, was_never_read_in_drain(*publish.channel), manual::first_publishes_in_drain))
       return true;
+    // Its client's close has got an error, because a publish on another channel has waited in vain.
+    const bool is_close_refused = connection.close_asked_ms != never && connection.was_closed_by_bellhop &&
+                                  outages.overlap(connection.close_asked_ms, connection.ended_ms);
     return publish.spools != Spools::yes &&
            (excuses_loss(clock_, has_lost_link(publish), manual::spool_closes) ||
+            excuses_loss(clock_, is_close_refused, manual::spool_outage) ||
             excuses_loss(clock_,
                          connection.was_drained && outages.overlap(publish.begun_ms, connection.ended_ms),
                          manual::unconfirmed_losses));

@@ -46,12 +46,13 @@ struct PublishRecord;
 struct ChannelRecord {
   ConnectionRecord* connection;
   std::vector<PublishRecord*> publishes{};
-  uint64_t asked_ms = never;  // of the request that was unanswered when it was closed
+  // Of the request that was unanswered when it was closed, unless that may pass a patient publish.
+  uint64_t asked_ms = never;
   uint64_t ended_ms = never;
   uint64_t last_ack_ms = 0;
   bool is_answered = false;    // its set-up selects confirms or transactions
   bool is_refused = false;     // the spool has refused a publish without confirms
-  uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
+  uint16_t close_code = 0;     // not 0: its client has heard that bellhop or the broker has closed it
   size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker
   size_t arrived_counts[2]{};  // likewise up to the last first copy: of other routes, and of spooling ones
 };
@@ -81,7 +82,9 @@ struct PublishRecord {
   uint64_t begun_ms, whole_ms;  // when its first frame and its last one reach bellhop's socket
   size_t number = 0;            // on its channel, from 1
 
-  bool may_stay_unread = false;  // by back-pressure, or behind a start whose exchange bellhop asks for
+  bool may_stay_unread = false;    // by back-pressure, or behind a start whose exchange bellhop asks for
+  bool is_patient = false;         // in an outage, because its connection has not used the spool yet
+  bool is_behind_request = false;  // the declaration of its queue has had no answer yet
   Outcome outcome = Outcome::none;
   uint64_t spool_answered_ms = never, outcome_ms = never;
   InSpool in_spool = InSpool::no;

@@ -16,15 +16,22 @@ struct Habits {
   std::vector<Mode> channels{Mode::confirms};
   std::vector<Way> ways{Way::order};  // each publish takes one of them
   size_t burst_max = 4;
-  bool consumes = false;         // on channel 1, where it publishes a result for each input if it has `ways`
-  bool selects_late = false;     // it publishes an order before its tx.select
-  bool is_brief = false;         // it connects for each burst
-  bool declares_later = false;   // a second queue for its orders, before some burst
-  bool has_chores = false;       // other methods follow its bursts
-  bool renews_channels = false;  // after each burst, and it may declare again
-  bool halts = false;            // inside some of its publishes
+  bool consumes = false;          // on channel 1, where it publishes a result for each input if it has `ways`
+  bool selects_late = false;      // it publishes an order before its tx.select
+  bool is_brief = false;          // it connects for each burst
+  bool declares_later = false;    // a second queue for its orders, before some burst
+  bool has_chores = false;        // other methods follow its bursts
+  bool renews_channels = false;   // after each burst, and it may declare again
+  bool declares_again = false;    // before each burst
+  bool binds_and_leaves = false;  // at its only burst
+  bool publishes_behind_declaration = false;  // of a further queue, without waiting for the reply
+  bool spools_after_waiting = false;  // each connection publishes only events until one has met an outage
+  bool consumes_own_orders = false;   // from an auto-delete queue
+  bool halts = false;                 // inside some of its publishes
   bool heeds_blocked = false, declares_without_wait = false, has_inner_exchange = false;
   bool has_exclusive_queue = false, has_auto_delete_queue = false, has_long_declaration = false;
+  std::string queues_of{};  // not empty: it declares nothing, and publishes to the queues of that service
+  bool only_declares = false;
 };
 
 class Service {
@@ -58,7 +65,14 @@ class Service {
       Channel& channel = channels[at];
       if (habits_.declares_later && connection()->order_key.empty() && clock_.one_in(2))
         declare_second_queue(channel, true);
-      for (size_t left = habits_.ways.empty() ? 0 : 1 + clock_.below(habits_.burst_max); left > 0; --left)
+      if (habits_.declares_again && connection()->has_declared) declare(channel);
+      if (habits_.binds_and_leaves) bind_and_leave(channel);
+      if (habits_.publishes_behind_declaration && habits_.channels[at] != Mode::transactions &&
+          clock_.one_in(2))
+        publish_behind_declaration(channel);
+      for (size_t left = habits_.only_declares || habits_.ways.empty() ? 0
+                                                                       : 1 + clock_.below(habits_.burst_max);
+           left > 0; --left)
         channel.steps.emplace_back([this, &channel] { publish(channel, any_way()); });
       if (habits_.channels[at] == Mode::transactions) end_transaction(channel, !clock_.one_in(4));
       if (habits_.has_chores && !is_finishing_ && clock_.one_in(2)) do_chore(channel);
@@ -73,6 +87,8 @@ class Service {
                   "a connection has outlived its exclusive queue");
   }
 
+  std::function<void()> on_done = [] {};  // it has left, and has no burst to make up for
+
  private:
   using Channel = LibraryConnection::Channel;
   using Spools = PublishRecord::Spools;
@@ -85,11 +101,13 @@ class Service {
   }
   bool has_way(Way way) const { return std::ranges::count(habits_.ways, way) != 0; }
   void on_end() {
-    if (habits_.is_brief && owed_bursts_ == 0 && connections_.back().has_declared) return;
+    const bool is_done = habits_.is_brief ? owed_bursts_ == 0 && connections_.back().has_declared : has_left_;
+    if (is_done) return on_done();
     clock_.after(1 + clock_.below(400), [this] { connect(); });
   }
   void on_idle() {
-    if (habits_.is_brief && (connection()->what_waits().empty() || clock_.one_in(3))) connection()->close();
+    if (has_left_ || (habits_.is_brief && (connection()->what_waits().empty() || clock_.one_in(3))))
+      connection()->close();
   }
 
   // --- requests ---
@@ -114,6 +132,7 @@ class Service {
     namespace method = proto::method;
     std::vector<Buffer> frames;
     const std::string& key = habits_.name;
+    if (!habits_.queues_of.empty()) return frames;
     if (habits_.consumes)
       frames.push_back(topology_frame(id, method::queue_declare, {Broker::mail_queue}, durable));
     for (const std::string exchange : {"orders", "events", "bulk"}) {
@@ -127,25 +146,33 @@ class Service {
       }
       Buffer arguments;
       if (habits_.has_long_declaration) proto::put_field(arguments, "note", std::string(3000, 'n'));
-      frames.push_back(topology_frame(id, method::queue_declare, {queue}, durable, arguments));
+      frames.push_back(topology_frame(id, method::queue_declare, {queue},
+                                      habits_.consumes_own_orders ? auto_delete : durable, arguments));
       frames.push_back(topology_frame(id, method::queue_bind, {queue, source, key}));
     }
     return frames;
   }
+  // Nobody makes an auto-delete queue for a client that has left.
+  void ask_to_declare(Channel& channel, const Buffer& frame) {
+    LibraryConnection& own = *connection();
+    own.ask(channel, frame,
+            [this, &own, method = decoded(frame), asked_ms = clock_.now_ms](const proto::Frame&) {
+              if (!habits_.consumes_own_orders || !method.is_about_queue())
+                stage_.topology.note_answered(method, asked_ms, own.record);
+            });
+  }
+  void declare_without_wait(Channel& channel, Buffer frame) {
+    constexpr size_t bits_from_end = 6;
+    const uint8_t no_wait = decoded(frame).source.empty() ? 16 : 1;
+    frame[frame.size() - bits_from_end] |= no_wait;
+    channel.steps.emplace_back([&own = *connection(), frame] { own.send(frame); });
+  }
   void declare(Channel& channel) {
     LibraryConnection& own = *connection();
-    std::vector<Buffer> frames = declarations(channel.id);
-    for (Buffer& frame : frames) {
-      const proto::TopologyMethod method = decoded(frame);
-      if (habits_.declares_without_wait && &frame != &frames.back()) {
-        constexpr size_t bits_from_end = 6;
-        frame[frame.size() - bits_from_end] |= method.source.empty() ? uint8_t{16} : uint8_t{1};
-        channel.steps.emplace_back([&own, frame] { own.send(frame); });
-        continue;
-      }
-      own.ask(channel, frame, [this, &own, method, asked_ms = clock_.now_ms](const proto::Frame&) {
-        stage_.topology.note_answered(method, asked_ms, own.record);
-      });
+    const std::vector<Buffer> frames = declarations(channel.id);
+    for (const Buffer& frame : frames) {
+      const bool waits = !habits_.declares_without_wait || &frame == &frames.back();
+      waits ? ask_to_declare(channel, frame) : declare_without_wait(channel, frame);
     }
     if (habits_.has_exclusive_queue)
       own.ask(channel,
@@ -164,6 +191,36 @@ class Service {
               if (uses_it) own.order_key = queue;
             });
   }
+  // The binding needs the exchange and the queue that this connection has declared earlier.
+  void bind_and_leave(Channel& channel) {
+    ask_to_declare(channel, declarations(channel.id).back());
+    channel.steps.emplace_back([this] { has_left_ = true; });
+  }
+  // It has few such queues, so memory knows some of them.
+  void publish_behind_declaration(Channel& channel) {
+    LibraryConnection& own = *connection();
+    const std::string queue = "queue " + std::to_string(clock_.below(3)) + " of " + habits_.name;
+    const auto published = std::make_shared<PublishRecord*>();
+    own.needs_broker = own.record.may_need_broker = true;
+    declare_without_wait(channel, topology_frame(channel.id, proto::method::queue_declare, {queue}, durable));
+    own.ask(
+        channel, topology_frame(channel.id, proto::method::queue_bind, {queue, "orders", queue}),
+        [published](const proto::Frame&) { (*published)->is_behind_request = false; },
+        [this, &own, &channel, queue, published] {
+          const std::string usual_key = std::exchange(own.order_key, queue);
+          *published = &publish(channel, Way::order);
+          (*published)->is_behind_request = true;
+          own.order_key = usual_key;
+        });
+  }
+  // One consumer stays, so the queue must still be declared for its spooled messages.
+  void consume_own_orders(Channel& channel) {
+    LibraryConnection& own = *connection();
+    own.needs_broker = own.record.may_need_broker = true;
+    for (const char* const tag : {"first", "second"})
+      own.ask(channel, test::consume(channel.id, "orders of " + habits_.name, tag));
+    own.ask(channel, test::cancel(channel.id, clock_.one_in(2) ? "first" : "second"));
+  }
   void set_up(Channel& channel) {
     LibraryConnection& own = *connection();
     const Mode mode = habits_.channels[channel.id - 1U];
@@ -177,6 +234,7 @@ class Service {
     if (mode == Mode::confirms)
       own.ask(channel, LibraryConnection::bare(channel.id, proto::method::confirm_select, 1), enter_mode);
     if (channel.id == 1 && (!own.has_declared || clock_.one_in(2))) declare(channel);
+    if (habits_.consumes_own_orders) consume_own_orders(channel);
     if (mode != Mode::plain) own.record.has_answered_channel = channel.record->is_answered = true;
     if (mode == Mode::transactions && habits_.selects_late)
       channel.steps.emplace_back([this, &channel] { publish(channel, Way::order); });
@@ -264,6 +322,10 @@ class Service {
   // --- messages ---
 
   Way any_way() {
+    if (habits_.spools_after_waiting && waiting_on_ != connection()) {
+      if (stage_.ledger.outages.overlap(clock_.now_ms, clock_.now_ms)) waiting_on_ = connection();
+      return Way::event;
+    }
     const Way way = habits_.ways[clock_.below(habits_.ways.size())];
     return is_finishing_ && way >= Way::unroutable ? Way::order : way;
   }
@@ -275,13 +337,14 @@ class Service {
                                  : way == Way::no_exchange ? Ledger::no_exchange
                                  : is_event                ? "events"
                                                            : "orders";
+    const std::string& owner = habits_.queues_of.empty() ? habits_.name : habits_.queues_of;
     const bool is_moved = way == Way::order && !own.order_key.empty();
     const std::string queue = is_moved                  ? own.order_key
                               : way == Way::start       ? Topology::step_queue
                               : way == Way::unroutable  ? Topology::no_queue
                               : way == Way::nacked      ? std::string(Broker::crowded_queue)
                               : way == Way::no_exchange ? Ledger::no_exchange
-                                                        : exchange + " of " + habits_.name;
+                                                        : exchange + " of " + owner;
     const bool is_mandatory = way == Way::unroutable ? !clock_.one_in(4) : clock_.one_in(3);
     const Spools spools =
         is_event || way == Way::request || way == Way::no_exchange || channel.mode == Mode::transactions
@@ -303,7 +366,7 @@ class Service {
 
     Buffer frames, fields;
     proto::put_publish(frames, channel.id,
-                       {exchange, is_moved || way >= Way::unroutable ? queue : habits_.name, is_mandatory});
+                       {exchange, is_moved || way >= Way::unroutable ? queue : owner, is_mandatory});
     proto::put_field(fields, Ledger::own_field, id);
     const Buffer bare_header = header_frame(channel.id, payload.size(), id, fields);
     HeaderRewrite header(proto::decode_content_header(proto::whole_frame(bare_header).payload).value());
@@ -316,9 +379,9 @@ class Service {
                 exchange + ", for " + queue + (payload.size() > claim_threshold_bytes ? ", large" : ""));
     const uint64_t pause_ms =
         habits_.halts && way != Way::bulk && clock_.one_in(3) ? 1 + clock_.below(60) : 0;
-    return own.publish(channel,
-                       {id, payload, queue, channel.mode, spools, is_mandatory, channel.record, 0, 0}, frames,
-                       pause_ms);
+    PublishRecord made{id, payload, queue, channel.mode, spools, is_mandatory, channel.record, 0, 0};
+    made.is_patient = channel.mode == Mode::plain && own.record.spools_from_ms == never;
+    return own.publish(channel, std::move(made), frames, pause_ms);
   }
   void end_transaction(Channel& channel, bool commits) {
     channel.steps.emplace_back([&channel, commits] {
@@ -358,7 +421,8 @@ class Service {
   const Habits habits_;
   std::list<LibraryConnection> connections_;
   size_t owed_bursts_ = 0, last_publish_ = 0, last_name_ = 0;
-  bool is_finishing_ = false, is_first_channel_ = true;
+  const LibraryConnection* waiting_on_ = nullptr;  // an event of it has met an outage
+  bool is_finishing_ = false, is_first_channel_ = true, has_left_ = false;
 };
 
 }  // namespace bellhop::test::model::spooling

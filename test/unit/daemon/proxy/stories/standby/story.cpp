@@ -19,6 +19,7 @@ class StandbyStory {
     choose_incidents();
     choose_services();
     choose_rare_service();
+    choose_outage_service();
   }
   ~StandbyStory() {
     sidecar_.reset();
@@ -52,6 +53,7 @@ class StandbyStory {
     std::vector<uint64_t> bursts_ms{};
     uint64_t begins_ms = 0;
     bool has_last_burst = true;
+    bool follows_previous = false;  // it makes a burst if the service before it leaves during an outage
   };
   struct Period {
     uint64_t from_ms, to_ms;
@@ -159,6 +161,7 @@ class StandbyStory {
       return for_ms;
     }
     trait_names.insert("the broker has an alarm");
+    if (has("the alarm outlasts the wait for a dead link", 4)) for_ms += 5000;
     at(from_ms, "the broker has an alarm", [this, for_ms] { broker_.raise_alarm(for_ms); });
     return for_ms;
   }
@@ -168,15 +171,26 @@ class StandbyStory {
     at(from_ms, "the link is full", [this, for_ms] {
       if (ledger_.outages.overlap(clock.now_ms, clock.now_ms))
         ledger_.outages.add(clock.now_ms, clock.now_ms + for_ms);
+      link_is_full_until_ms_ = std::max(link_is_full_until_ms_, clock.now_ms + for_ms);
       for (const Broker::Peer& peer : broker_.peers()) {
-        if (peer.state != Broker::Peer::State::open) continue;
-        peer.wire->pause_reading();
-        clock.after(for_ms, [&peer] {
-          if (!peer.is_blocked) peer.wire->resume_reading();
-        });
+        if (peer.state == Broker::Peer::State::open) read_late(peer, for_ms);
       }
     });
     return for_ms;
+  }
+  void read_late(const Broker::Peer& peer, uint64_t after_ms) {
+    peer.wire->pause_reading();
+    clock.after(after_ms, [&peer] {
+      if (!peer.is_blocked) peer.wire->resume_reading();
+    });
+  }
+  // A session that has given a full link up finds its next one full too.
+  void on_login(const Broker::Peer& peer) {
+    const Broker::Peer* before = nullptr;
+    for (const Broker::Peer& each : broker_.peers())
+      before = each.name == peer.name && &each != &peer ? &each : before;
+    if (before != nullptr && before->lost_ms == never && clock.now_ms < link_is_full_until_ms_)
+      read_late(peer, link_is_full_until_ms_ - clock.now_ms);
   }
   // Mostly one at which an incident begins or ends.
   uint64_t some_moment_ms() {
@@ -232,10 +246,13 @@ class StandbyStory {
     habits.declares_without_wait = has("declarations with no-wait", 6);
     habits.has_inner_exchange = has("a binding between exchanges", 6);
     habits.has_exclusive_queue = has("an exclusive queue", 15);
+    habits.publishes_behind_declaration =
+        ledger_.is_always && has("a publish behind an unanswered declaration", 2);
     if (ledger_.is_always && has("a publisher only spools", 2)) {
       habits.ways = {Way::order};
       std::ranges::replace(habits.channels, Mode::transactions, Mode::confirms);
       habits.has_chores = habits.declares_later = habits.has_exclusive_queue = false;
+      habits.publishes_behind_declaration = false;
     }
     habits.renews_channels = ledger_.is_always && !habits.has_chores && has("a channel for each burst", 3);
     Cast& cast = add(std::move(habits), 3 + clock.below(4));
@@ -253,7 +270,7 @@ class StandbyStory {
     if (habits.channels.front() == Mode::transactions && clock.one_in(2))
       habits.ways.push_back(clock.one_in(2) ? Way::no_exchange : Way::unroutable);
     if (clock.one_in(4)) habits.channels.push_back(any_mode());
-    if (spool_->messages_max < 10 && has("a consumer heeds connection.blocked", 8)) {
+    if (spool_->messages_max < 10 && has("a consumer heeds connection.blocked", 2)) {
       habits.ways.clear();
       habits.channels = {Mode::plain};
       habits.heeds_blocked = true;
@@ -263,7 +280,6 @@ class StandbyStory {
   }
   // These are slow to play, or have only one rule to show.
   void choose_rare_service() {
-    const Period first = incidents_.front();
     if (has("bodies above 1 MiB that go to no store", 100)) {
       add({"bulk", {Mode::confirms}, {Way::order, Way::bulk}, 3}, 2);
       broker_.read_bytes_max = SIZE_MAX;
@@ -272,17 +288,53 @@ class StandbyStory {
     } else if (has("a burst of more publishes than the standby keeps", 500)) {
       add({"flood", {Mode::confirms}, {Way::order}, 2000}, 1).has_last_burst = false;
       broker_.read_bytes_max = SIZE_MAX;
-    } else if (has("a publisher has neither confirms nor a spooling route", 20)) {
-      add({"task", {Mode::plain}, {Way::event}}, 4);
-    } else if (has("a script declares its queue and leaves", 20)) {
-      Cast& cast = add({.name = "script", .ways = {}, .is_brief = true}, 0);
-      cast.bursts_ms = {first.from_ms + 10};
-      cast.has_last_burst = false;
     } else if (has("an auto-delete queue", 20)) {
       add({.name = "caller", .has_auto_delete_queue = true}, 2);
     } else if (has("many busy connections", 200)) {
       add_crowd();
     }
+  }
+  // These act mostly during the first incident, which is usually an outage.
+  void choose_outage_service() {
+    if (trait_names.contains("the network drops packets") &&
+        has("a publisher only spools into a dead link", 1)) {
+      add({"edge"}, 0).bursts_ms = {incidents_.front().from_ms + clock.below(100)};
+    } else if (has("a publisher without confirms has not used the spool", 7)) {
+      add_tasks();
+    } else if (has("a script declares its queue and leaves", 10)) {
+      add_script();
+    } else if (has("a publisher consumes from its auto-delete queue", 12)) {
+      add({.name = "echo", .consumes_own_orders = true}, 3).bursts_ms.push_back(incidents_.front().from_ms);
+    }
+  }
+  void add_tasks() {
+    Habits habits{"task", {Mode::plain}, {Way::event}, 3};
+    habits.spools_after_waiting = has("it begins to use the spool in an outage", 2);
+    if (habits.spools_after_waiting) habits.ways = {Way::event, Way::order, Way::order};
+    if (habits.spools_after_waiting && has("some of the spool's flushes fail", 3)) spool_->fails_one_in = 3;
+    habits.is_brief = has("it closes behind its publishes", habits.spools_after_waiting ? 6 : 2);
+    habits.declares_again = !habits.is_brief && has("it declares before each burst", 2);
+    Cast& cast = add(std::move(habits), 1);
+    for (int left = 2; left > 0; --left)
+      cast.bursts_ms.push_back(incidents_.front().from_ms + 40 + clock.below(500));
+  }
+  // It publishes nothing, so only the owed declarations make its queues.
+  void add_script() {
+    Habits habits{.name = "script", .ways = {Way::event}, .only_declares = true};
+    habits.binds_and_leaves = has("the script only repeats a binding", 3);
+    habits.is_brief = !habits.binds_and_leaves;
+    Cast& script = add(std::move(habits), 0);
+    script.bursts_ms = {incidents_.front().from_ms + 10};
+    script.has_last_burst = false;
+    // Its first connection must have ended before the outage, and a second outage could take the queues
+    // again.
+    if (incidents_.size() != 1 || incidents_.front().from_ms < 1000 || script.habits.binds_and_leaves ||
+        !has("a publisher relies on the script", 1))
+      return;
+    Cast& user =
+        add({.name = "user", .channels = {Mode::plain}, .ways = {Way::event}, .queues_of = "script"}, 0);
+    user.has_last_burst = false;
+    user.follows_previous = true;
   }
   // Together they always have a message on its way through the spool, but none has many.
   void add_crowd() {
@@ -334,6 +386,7 @@ class StandbyStory {
     broker_.on_taken_back = [this](const Message& mail, const Broker::Peer&, bool) {
       ledger_.acks.erase(mail.id());
     };
+    broker_.on_login = [this](const Broker::Peer& peer) { on_login(peer); };
     broker_.on_confirm_lost = [](const Message&) {};  // the ledger asks the message's link
   }
   void start() {
@@ -358,6 +411,12 @@ class StandbyStory {
     });
     for (const Cast& cast : casts_) {
       Service& service = services_.emplace_back(*stage_, cast.habits);
+      if (cast.follows_previous) {
+        std::prev(services_.end(), 2)->on_done = [this, &service] {
+          // Only a session that has yet to rejoin waits for the owed declarations.
+          if (broker_.is_away()) service.burst();
+        };
+      }
       clock.after(cast.begins_ms, [&service] { service.connect(); });
       for (const uint64_t time_ms : cast.bursts_ms) clock.after(time_ms, [&service] { service.burst(); });
       if (cast.has_last_burst) clock.after(recovered_ms, [&service] { service.burst(true); });
@@ -393,6 +452,7 @@ class StandbyStory {
   std::list<Cast> casts_;
   std::vector<uint64_t> mail_ms_;
   uint64_t calm_ms_ = 0, heartbeat_s_ = 30;
+  uint64_t link_is_full_until_ms_ = 0;  // by the clock
 };
 
 }  // namespace spooling
