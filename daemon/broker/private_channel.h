@@ -72,7 +72,8 @@ class PrivateChannel {
   bool on_frame(const proto::Frame& frame);
   // The broker has blocked the connection. Calls each unsettled item's `blocked`, once in the item's life.
   void on_blocked();
-  // The connection is lost, and the channel of no more use: its unsettled items in their order, for another.
+  // Its unsettled items, in their order. Precondition: the connection is lost, or the call comes from the
+  // `done` of a refused item, when none is under way.
   std::list<Item> take_items();
   bool is_idle() const { return waiting_.empty() && in_flight_.empty(); }
   // Grows with each frame of the broker.

@@ -35,6 +35,7 @@ void ExchangeChecks::ask(const std::string& exchange, uint64_t now_ms) {
 }
 
 void ExchangeChecks::with_type(const std::string& exchange, std::function<void(const std::string&)> answer) {
+  if (exchange == "amq.headers" || exchange == "amq.match") return answer("headers");
   if (exchange.empty() || exchange.starts_with("amq.")) return answer({});  // the broker's own keep nothing
   if (const auto known = types_.find(exchange); known != types_.end()) return answer(known->second);
   auto& awaited = type_awaited_[exchange];
@@ -54,7 +55,6 @@ void ExchangeChecks::with_type(const std::string& exchange, std::function<void(c
 void ExchangeChecks::note_missing(const std::string& exchange, const PrivateChannel::Outcome& outcome,
                                   uint64_t now_ms) {
   Answer& answer = answers_[exchange];
-  if (answer.kind != Answer::Kind::refused) answer.refused_since_ms = now_ms;
   answer.kind = Answer::Kind::refused;
   answer.asked_ms = answer.answered_ms = now_ms;
   answer.why = std::to_string(outcome.code) + " " + outcome.text;

@@ -21,7 +21,7 @@ class ExchangeChecks {
     enum class Kind { asking, there, refused };
     Kind kind = Kind::asking;
     std::string why;
-    uint64_t refused_since_ms = 0, asked_ms = 0, answered_ms = 0;
+    uint64_t asked_ms = 0, answered_ms = 0;
   };
 
   ExchangeChecks(uint16_t channel, Outbox& out) : channel_(channel, out) {}
@@ -33,6 +33,7 @@ class ExchangeChecks {
   // Calls `answer` with the exchange's type, at once if that is known. It is empty for a direct exchange, and
   // if the broker does not say. Precondition: the exchange is there.
   void with_type(const std::string& exchange, std::function<void(const std::string& type)> answer);
+  bool awaits_type(const std::string& exchange) const { return type_awaited_.contains(exchange); }
   uint16_t channel() const { return channel_.id(); }
   bool on_frame(const proto::Frame& frame, uint64_t now_ms) {
     now_ms_ = now_ms;

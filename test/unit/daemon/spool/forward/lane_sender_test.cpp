@@ -16,7 +16,7 @@ using Texts = std::vector<std::string>;
 namespace {
 
 constexpr uint16_t publishing = 2;
-constexpr uint64_t grace_ms = 30'000, first_scouting_ms = 1500;
+constexpr uint64_t grace_ms = 30'000;
 
 // Each field is a short string; the flags and an empty table follow.
 proto::TopologyMethod declaration(uint32_t number, const Texts& fields) {
@@ -37,22 +37,25 @@ struct Rig {
   TestFolder folder;
   std::unique_ptr<DiskSpool> spool = folder.open();
   DiskLane& lane = spool->lane("/");
-  PoisonSearch poison;
+  LaneSender::Lasting lasting;
   SkippedDeclarations skipped;
   Outbox out;
   std::optional<LaneSender> sender;
-  uint64_t now_ms = 1;
+  uint64_t& now_ms = lasting.now_ms;
   std::set<std::string> missing_exchanges;
   std::string fatal_name;  // the broker does not answer its declaration
   // Publishes by their bodies, and declarations as "[name]".
   Texts seen;
   uint64_t last_tag = 0, hidden_tags = 0;  // of the broker; the tests count from behind the hidden ones
 
-  Rig() { reconnect(); }
+  Rig() {
+    reconnect();
+    now_ms = 1;
+  }
 
   void reconnect() {
     out.clear();
-    sender.emplace(spool->broker_memory(), lane, poison, skipped, out, 131072);
+    sender.emplace(spool->broker_memory(), lane, lasting, skipped, out, 131072);
   }
   void add(const Texts& texts, const std::string& key = "key", bool mandatory = false) {
     std::vector<SpooledPublish> all;
@@ -89,7 +92,7 @@ struct Rig {
   // Runs until the sender waits for the test, and gives what the broker saw meanwhile.
   Texts run() {
     for (bool is_busy = true; is_busy;) {
-      const auto wait_ms = sender->pump(folder.config, now_ms);
+      const auto wait_ms = sender->pump(folder.config);
       REQUIRE(wait_ms.ok());
       is_busy = wait_ms.value() == 0 || !out.empty();
       Buffer sent;
@@ -139,6 +142,13 @@ struct Rig {
     for (const uint64_t began_ms = lane.now_ms(); lane.now_ms() == began_ms;) std::this_thread::yield();
     REQUIRE(lane.set_aside_older(0));
   }
+  // For a missing exchange, about which each retry asks first.
+  void pass_until_set_aside() {
+    for (const uint64_t pause_ms : {RefusedLines::tried_for_ms, uint64_t{200}}) {
+      now_ms += pause_ms;
+      CHECK(run().empty());
+    }
+  }
   Texts reasons() {
     SpoolSelection set_aside;
     set_aside.is_set_aside = true;
@@ -157,7 +167,7 @@ struct Rig {
     }
   }
   void hear(const Buffer& frames) {
-    each_frame(frames, [this](const proto::Frame& frame) { REQUIRE(sender->on_frame(frame, now_ms)); });
+    each_frame(frames, [this](const proto::Frame& frame) { REQUIRE(sender->on_frame(frame)); });
     sender->remove_confirmed();
   }
   void broker_gets(const proto::Frame& frame) {
@@ -252,7 +262,7 @@ TEST_CASE("a nacked message is overtaken, retried, and set aside after five minu
     rig.nack(3);
     rig.now_ms += 1999;
     CHECK(rig.run().empty());
-    rig.now_ms += LaneSender::tried_for_ms;
+    rig.now_ms += RefusedLines::tried_for_ms;
     CHECK(rig.run() == Texts{"a"});
     rig.nack(4);
     CHECK(rig.reasons() == Texts{"the broker refused it (basic.nack)"});
@@ -268,7 +278,7 @@ TEST_CASE("a returned mandatory message is set aside in the end, never dropped",
   CHECK(rig.run().empty());
   CHECK(rig.sender->take_missed_queue());
   CHECK(rig.waiting() == Texts{"a"});
-  rig.now_ms += LaneSender::tried_for_ms;
+  rig.now_ms += RefusedLines::tried_for_ms;
   CHECK(rig.run() == Texts{"a"});
   rig.give_back(2);
   CHECK(rig.reasons() == Texts{"312 NO_ROUTE"});
@@ -291,6 +301,8 @@ TEST_CASE("a return repeats the publisher's declarations before the message is r
     rig.now_ms = grace_ms;
     CHECK(rig.run() == Texts{"a"});
     rig.give_back(3);
+    CHECK(rig.run() == after_declarations({"a"}));  // the queue may have gone again during the grace
+    rig.give_back(4);
   }
   CHECK(rig.run().empty());
   CHECK(rig.waiting().empty());
@@ -309,11 +321,76 @@ TEST_CASE("a missing exchange pauses the lane", "[spool][forwarder]") {
     rig.ack(1);
     CHECK(rig.run() == Texts{"b"});
   }
-  SECTION("for five minutes") {
-    rig.now_ms += LaneSender::tried_for_ms;
+  SECTION("for five minutes, whatever the connection does") {
+    rig.now_ms += RefusedLines::tried_for_ms - 1;
+    CHECK(rig.run().empty());
+    rig.reconnect();
+    CHECK(rig.run().empty());
+    rig.now_ms += 1;
     CHECK(rig.run() == Texts{"b"});
+    rig.ack_all();
+    CHECK(rig.reasons().empty());
+    rig.pass_until_set_aside();
     CHECK(rig.reasons() == Texts{"404 NOT_FOUND"});
   }
+}
+
+TEST_CASE("with spool.when: always, a missing exchange holds up only its own messages",
+          "[spool][forwarder]") {
+  Rig rig;
+  rig.folder.config.is_always = true;
+  rig.missing_exchanges = {"late"};
+  REQUIRE(append(rig.lane, {publish("a", "late"), publish("b"), publish("c", "late")}));
+  CHECK(rig.run() == Texts{"b"});
+  rig.ack_all();
+  SECTION("which follow in their order") {
+    rig.missing_exchanges.clear();
+    for (const uint64_t pause_ms : {1000U, 200U}) {
+      CHECK(rig.run().empty());
+      rig.now_ms += pause_ms;
+    }
+    CHECK(rig.run() == Texts{"a"});
+    rig.ack_all();
+    CHECK(rig.run() == Texts{"c"});
+  }
+  SECTION("which are set aside after five minutes") {
+    rig.pass_until_set_aside();
+    CHECK(rig.reasons() == Texts(2, "404 NOT_FOUND"));
+  }
+}
+
+TEST_CASE("the messages behind a forbidden one are not sent singly", "[spool][forwarder]") {
+  Rig rig;
+  rig.send_first();
+  rig.add({"a", "b", "c"}, "forbidden");
+  rig.add({"d", "e"});
+  CHECK(rig.run() == Texts{"a", "b", "c", "d", "e"});
+  const std::string text = "ACCESS_REFUSED - write access to topic 'forbidden' in exchange 'orders'";
+  rig.close_channel(publishing, 403, text);
+  CHECK(rig.run() == Texts{"a"});
+  rig.close_channel(publishing, 403, text);
+  CHECK(rig.run() == Texts{"d", "e"});
+  rig.ack_all();
+  rig.now_ms += 1000;
+  CHECK(rig.run() == Texts{"a"});
+  rig.ack_all();
+  CHECK(rig.run() == Texts{"b", "c"});
+}
+
+TEST_CASE("retries leave new messages half of the window, and a turn", "[spool][forwarder]") {
+  Rig rig;
+  rig.send_first();
+  for (int key = 0; key < 200; ++key) rig.add({"old"}, std::to_string(key));
+  REQUIRE(rig.run().size() == 200);
+  rig.nack_all();
+  rig.run();
+  rig.now_ms += 1000;
+  rig.add(Texts(200, "new"));
+  const Texts sent = rig.run();
+  CHECK(std::ranges::count(sent, "old") == 128);
+  CHECK(std::ranges::count(sent, "new") == 128);
+  rig.nack_all();
+  CHECK(rig.run().at(0) == "new");
 }
 
 TEST_CASE("a channel close is blamed on the message that causes it alone", "[spool][forwarder]") {
@@ -413,13 +490,19 @@ TEST_CASE("the return of a message that a declared binding may match repeats the
   CHECK(rig.run() == seen);
 }
 
-TEST_CASE("a refused message does not keep the lane in use, but a later one does", "[spool][forwarder]") {
+TEST_CASE("a refused message keeps the lane in use only during the grace", "[spool][forwarder]") {
   Rig rig;
   rig.add({"a"}, "key", true);
   CHECK(rig.run() == Texts{"a"});
   CHECK(rig.is_in_use());
   GENERATE(false, true) ? rig.nack(1) : rig.give_back(1);
   CHECK(rig.run().empty());
+  CHECK(rig.is_in_use());
+  CHECK_FALSE(rig.sender->is_catching_up());
+  rig.now_ms = grace_ms;
+  CHECK(rig.run() == Texts{"a"});
+  rig.give_back(2);
+  rig.hidden_tags = 1;
   CHECK_FALSE(rig.is_in_use());
   CHECK_FALSE(rig.lane.counts.is_empty());
   CHECK_FALSE(rig.sender->is_done());
@@ -430,7 +513,7 @@ TEST_CASE("a refused message does not keep the lane in use, but a later one does
   rig.ack(2);
   CHECK_FALSE(rig.is_in_use());
   SECTION("nor does its next attempt") {
-    rig.now_ms += 1000;
+    rig.now_ms += 2000;
     CHECK(rig.run() == Texts{"a"});
     CHECK_FALSE(rig.is_in_use());
     rig.ack(3);
@@ -445,7 +528,8 @@ TEST_CASE("a refused message does not keep the lane in use, but a later one does
 
 TEST_CASE("an overtaken message that goes behind the forwarder's back hides no other", "[spool][forwarder]") {
   Rig rig;
-  rig.add({"a"});
+  rig.now_ms = grace_ms;
+  rig.add({"a"}, "key", true);
   CHECK(rig.run() == Texts{"a"});
   GENERATE(false, true) ? rig.nack(1) : rig.give_back(1);
   CHECK(rig.run().empty());
@@ -458,23 +542,26 @@ TEST_CASE("an overtaken message that goes behind the forwarder's back hides no o
   CHECK(rig.is_in_use());
   rig.nack(2);
   CHECK_FALSE(rig.is_in_use());
-  rig.now_ms = grace_ms;
+  rig.now_ms += 1000;
   CHECK(rig.run() == Texts{"b"});
 }
 
-TEST_CASE("a lane stands for 10,000 held messages for five minutes in all", "[spool][forwarder]") {
-  constexpr size_t held_max = 10'000;
+TEST_CASE("a lane stands for 10,000 lines for five minutes in all", "[spool][forwarder]") {
+  constexpr size_t held_max = RefusedLines::lines_max;
   Rig rig;
   // A missing exchange uses up all but half a second, so that no held message is due again meanwhile.
   rig.missing_exchanges = {"late"};
   REQUIRE(append(rig.lane, {publish("late", "late")}));
   CHECK(rig.run().empty());
   rig.missing_exchanges.clear();
-  rig.now_ms += LaneSender::tried_for_ms - 500;
+  rig.now_ms += RefusedLines::tried_for_ms - 500;
   CHECK(rig.run() == Texts{"late"});
   rig.ack_all();
 
-  rig.add(Texts(held_max, "held"));
+  std::vector<SpooledPublish> held(held_max, publish("held"));
+  for (size_t at = 0; at < held_max; ++at) held[at].routing_key = std::to_string(at);
+  REQUIRE(append(rig.lane, held));
+  rig.sender->look_again();
   size_t sent_count = 0;
   for (Texts sent = rig.run(); !sent.empty(); sent = rig.run()) {
     sent_count += sent.size();
@@ -484,6 +571,7 @@ TEST_CASE("a lane stands for 10,000 held messages for five minutes in all", "[sp
   CHECK_FALSE(rig.is_in_use());
 
   rig.add({"refused", "good"});
+  CHECK(rig.run().empty());
   rig.now_ms += 499;
   CHECK(rig.run().empty());
   CHECK(rig.is_in_use());
@@ -498,51 +586,52 @@ TEST_CASE("a lane stands for 10,000 held messages for five minutes in all", "[sp
   CHECK(rig.lane.counts.waiting() == held_max);
 }
 
-TEST_CASE("returned plain messages wait for their queue behind one scout", "[spool][forwarder]") {
+TEST_CASE("returned plain messages wait for their queue, and later ones behind them", "[spool][forwarder]") {
   Rig rig;
   rig.send_first();
-  rig.add({"a", "b", "c"});
-  CHECK(rig.run() == Texts{"a", "b", "c"});
-  for (uint64_t tag = 1; tag <= 3; ++tag) rig.give_back(tag);
+  rig.add({"a", "b"});
+  CHECK(rig.run() == Texts{"a", "b"});
+  for (uint64_t tag = 1; tag <= 2; ++tag) rig.give_back(tag);
+  rig.add({"c"});
   CHECK(rig.run().empty());
   CHECK(rig.waiting() == Texts{"a", "b", "c"});
   CHECK(rig.lane.counts.without_queue() == 3);
-  CHECK_FALSE(rig.is_in_use());
+  CHECK(rig.is_in_use());
+  CHECK_FALSE(rig.sender->is_catching_up());
   CHECK_FALSE(rig.sender->is_done());
   CHECK_FALSE(rig.sender->take_missed_queue());
 
   uint64_t discarded_count = 0;
-  SECTION("the others follow in their order when it gets through") {
-    rig.now_ms = GENERATE(uint64_t{first_scouting_ms}, uint64_t{grace_ms});
+  SECTION("the others follow in their order when the first gets through") {
+    rig.now_ms = GENERATE(uint64_t{1001}, uint64_t{grace_ms});
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
+    CHECK(rig.lane.counts.without_queue() == 0);
     CHECK(rig.run() == Texts{"b", "c"});
     rig.ack_all();
   }
-  SECTION("all are discarded and counted when it comes back after the grace") {
-    for (const uint64_t at_ms : {first_scouting_ms, uint64_t{8000}, grace_ms}) {
-      rig.now_ms = at_ms - 1;
-      CHECK(rig.run().empty());
-      CHECK(rig.waiting().size() == 3);
-      rig.now_ms = at_ms;
-      CHECK(rig.run() == Texts{"a"});
-      rig.give_back(rig.last_tag - rig.hidden_tags);
-    }
-    discarded_count = 3;
-  }
-  SECTION("the next one becomes the scout when an operator drops it") {
-    rig.drop_oldest();
+  SECTION("after the grace each gets one attempt, and is discarded and counted if it comes back") {
+    rig.now_ms = grace_ms;
+    CHECK(rig.run() == Texts{"a"});
+    rig.give_back(3);
     CHECK(rig.run() == Texts{"b", "c"});
     rig.give_back(4);
-    rig.give_back(5);
+    rig.ack(5);
+    discarded_count = 2;
+  }
+  SECTION("the next one is tried when an operator drops the first") {
+    rig.drop_oldest();
+    CHECK(rig.run() == Texts{"b"});
+    rig.give_back(3);
     CHECK(rig.lane.counts.without_queue() == 2);
     rig.now_ms = grace_ms;
     CHECK(rig.run() == Texts{"b"});
-    rig.give_back(6);
-    discarded_count = 2;
+    rig.ack_all();
+    CHECK(rig.run() == Texts{"c"});
+    rig.ack_all();
   }
-  SECTION("the others follow when a full queue nacks it") {
-    rig.now_ms = first_scouting_ms;
+  SECTION("the others follow when a full queue nacks the first") {
+    rig.now_ms += 1000;
     CHECK(rig.run() == Texts{"a"});
     rig.nack_all();
     CHECK(rig.run() == Texts{"b", "c"});
@@ -551,7 +640,7 @@ TEST_CASE("returned plain messages wait for their queue behind one scout", "[spo
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
   }
-  SECTION("the next connection sends them all again") {
+  SECTION("the next connection tries the first at once") {
     rig.reconnect();
     CHECK(rig.lane.counts.without_queue() == 0);
     CHECK(rig.run() == Texts{"a"});

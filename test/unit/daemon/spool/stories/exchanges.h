@@ -35,7 +35,6 @@ class Exchanges {
   }
 
   bool has_owed_queue = false;
-  bool may_ask_types = true;  // the user has the permission `configure`
 
  private:
   bool has_now(const Service& service, Obstacle obstacle) const {
@@ -81,7 +80,7 @@ class Exchanges {
       if (lacks_exchange(service)) return {404, "NOT_FOUND - no exchange '" + service.name + "'"};
     } else if (asked.arguments.empty()) {
       service.has_exchange = true;
-    } else if (may_ask_types) {
+    } else if (ledger_.may_ask_types) {
       return {406, "PRECONDITION_FAILED - inequivalent arg 'type' for exchange '" + service.name +
                        "' in vhost '/': received 'direct' but current is '" + service.type + "'"};
     } else {

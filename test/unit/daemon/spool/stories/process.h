@@ -77,8 +77,7 @@ class Process final : SocketWatcher {
     if (!sender_) return;
     run_clock();
     if (is_blocked_) set_aside_old_ones();
-    const Result<uint64_t> wait_ms =
-        is_blocked_ ? Result<uint64_t>(1000) : sender_->pump(config(), answered_ms_);
+    const Result<uint64_t> wait_ms = is_blocked_ ? Result<uint64_t>(1000) : sender_->pump(config());
     if (!wait_ms) return disconnect();
     lane_.counts.note_catching_up(!config().is_always && !is_blocked_ && sender_->is_catching_up(),
                                   clock_.now_ms);
@@ -122,7 +121,7 @@ class Process final : SocketWatcher {
   void run_clock() {
     const uint64_t passed_ms = clock_.now_ms - std::exchange(looked_ms_, clock_.now_ms);
     if (is_blocked_ || !sender_) return;
-    answered_ms_ += passed_ms;
+    lasting_.now_ms += passed_ms;
     ledger_.work_ms += passed_ms;
   }
 
@@ -143,8 +142,7 @@ class Process final : SocketWatcher {
   // False: the connection ends.
   bool take(const proto::Frame& frame) {
     if (frame.channel != 0) {
-      clock_.expect(sender_->on_frame(frame, answered_ms_),
-                    "the forwarder takes a frame for a protocol error");
+      clock_.expect(sender_->on_frame(frame), "the forwarder takes a frame for a protocol error");
       return true;
     }
     const uint32_t number = method_of(frame);
@@ -159,10 +157,9 @@ class Process final : SocketWatcher {
     return false;
   }
   void begin_sending() {
-    answered_ms_ = 0;
     busy_ms_ = clock_.now_ms;
     ledger_.on_connect();
-    sender_.emplace(spool_.broker_memory(), lane_, poison_, skipped_, out_, Message::frame_bytes_max);
+    sender_.emplace(spool_.broker_memory(), lane_, lasting_, skipped_, out_, Message::frame_bytes_max);
     sender_->watch([this](const WaitingPublish& waiting) {
       Record& record = ledger_.of(waiting.publish.header);
       record.posted_ms = clock_.now_ms;
@@ -186,10 +183,10 @@ class Process final : SocketWatcher {
 
   std::unique_ptr<Socket> socket_;
   Outbox out_;
-  PoisonSearch poison_;
+  LaneSender::Lasting lasting_;
   SkippedDeclarations skipped_;
   std::optional<LaneSender> sender_;
-  uint64_t answered_ms_ = 0, looked_ms_ = 0, busy_ms_ = 0;
+  uint64_t looked_ms_ = 0, busy_ms_ = 0;
   bool is_blocked_ = false, is_backing_off_ = false;
 };
 

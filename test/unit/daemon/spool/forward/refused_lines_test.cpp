@@ -1,0 +1,282 @@
+// The numbers are those of the rules in refused_lines.h.
+#include "daemon/spool/forward/refused_lines.h"
+
+#include "test/support/catch.h"
+
+namespace bellhop::test {
+
+namespace {
+
+using LineKind = RefusedLines::Kind;
+using LineEnd = RefusedLines::End;
+using LineIds = std::vector<uint64_t>;
+
+constexpr uint64_t lines_grace_ms = 30'000, five_minutes_ms = RefusedLines::tried_for_ms;
+
+RefusedLines::Refusal refusal_of(LineKind kind, SetAside why = SetAside::refused, std::string key = "key") {
+  return {kind, "orders", std::move(key), why, "why"};
+}
+const RefusedLines::Refusal nack = refusal_of(LineKind::address, SetAside::nacked);
+const RefusedLines::Refusal no_route = refusal_of(LineKind::address, SetAside::unroutable);
+const RefusedLines::Refusal stray = refusal_of(LineKind::strays, SetAside::unroutable);
+const RefusedLines::Refusal forbidden = refusal_of(LineKind::exchange);
+
+struct Lines : RefusedLines {
+  Lines() { begin_connection(0); }
+
+  void pass(uint64_t ms) { set_time(now_ms += ms); }
+  // Sends it, and the broker refuses it.
+  bool refuse(uint64_t id, const Refusal& refusal) {
+    note_sent(id);
+    return keep(id, refusal);
+  }
+  void refuse_first(uint64_t count, const Refusal& refusal) {
+    for (uint64_t id = 1; id <= count; ++id) REQUIRE(refuse(id, refusal));
+  }
+  void accept(uint64_t id) {
+    note_sent(id);
+    end(id, End::taken);
+  }
+  LineIds all_due() const { return due(SIZE_MAX); }
+  uint64_t pause_ms() const { return next_due_ms().value() - now_ms; }
+  bool holds_back(uint64_t id, std::string_view key = "key") const {
+    return barrier(id, {"orders", key}) != nullptr;
+  }
+
+  uint64_t now_ms = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a message has one stage at a time", "[spool][lines]") {
+  using Stage = RefusedLines::Stage;
+  Lines lines;
+  const auto stage_of = [&lines](uint64_t id) { return lines.stage_of(id, {"orders", "key"}); };
+  lines.refuse_first(2, nack);
+  lines.note_sent(3);
+  CHECK(std::vector{stage_of(1), stage_of(2), stage_of(3), stage_of(4)} ==
+        std::vector{Stage::due, Stage::queued, Stage::under_way, Stage::unsent});
+  lines.send_again(3, true);
+  CHECK((lines.has_repeats() && lines.has_come_back(3) && lines.under_way() == 0));
+  CHECK(lines.all_due() == LineIds{3});
+  lines.forget({2, 3});
+  CHECK(lines.ids() == LineIds{1});
+  lines.forget({1});
+  CHECK((lines.is_empty() && !lines.has_repeats() && !lines.holds_lane()));
+}
+
+TEST_CASE("lines 1 and 2: the answer chooses the line", "[spool][lines]") {
+  using Answer = PrivateChannel::Outcome::Kind;
+  const auto kind_of = [](Answer answer, uint16_t code, const char* text, bool is_stray = false) {
+    return RefusedLines::kind_of({answer, code, text}, is_stray);
+  };
+  CHECK(kind_of(Answer::nacked, 0, "nack") == LineKind::address);
+  CHECK(kind_of(Answer::returned, 312, "NO_ROUTE") == LineKind::address);
+  CHECK(kind_of(Answer::returned, 312, "NO_ROUTE", true) == LineKind::strays);
+  CHECK(kind_of(Answer::refused, 404, "NOT_FOUND - no exchange 'orders'") == LineKind::exchange);
+  CHECK(kind_of(Answer::refused, 403, "ACCESS_REFUSED - access to exchange 'orders'") == LineKind::exchange);
+  CHECK(kind_of(Answer::refused, 403, "ACCESS_REFUSED - write access to topic 'key' in exchange 'orders'") ==
+        LineKind::forbidden_key);
+  CHECK_FALSE(kind_of(Answer::refused, 406, "PRECONDITION_FAILED"));
+}
+
+TEST_CASE("lines 3: a barrier holds back the later messages that it covers", "[spool][lines]") {
+  RefusedLines::Refusal by_headers = stray;
+  by_headers.is_by_headers = true;
+  const auto [refusal, holds_same_key, holds_other_key] =
+      GENERATE_COPY(table<RefusedLines::Refusal, bool, bool>({
+          {forbidden, true, true},
+          {refusal_of(LineKind::forbidden_key), true, false},
+          {stray, true, false},
+          {by_headers, false, false},
+          {nack, false, false},
+          {no_route, false, false},
+      }));
+  Lines lines;
+  REQUIRE(lines.refuse(5, refusal));
+  CHECK(lines.holds_back(6) == holds_same_key);
+  CHECK(lines.holds_back(6, "other") == holds_other_key);
+  CHECK_FALSE(lines.holds_back(4));
+  CHECK_FALSE(lines.holds_back(5));
+  CHECK(lines.barrier(6, {"invoices", "key"}) == nullptr);
+}
+
+TEST_CASE("lines 3: a retry stays behind an older message, but a nacked one joins no strays",
+          "[spool][lines]") {
+  Lines lines;
+  REQUIRE(lines.refuse(1, stray));
+  const bool is_nacked = GENERATE(false, true);
+  REQUIRE(lines.refuse(2, is_nacked ? nack : refusal_of(LineKind::forbidden_key)));
+  CHECK(lines.holds_back(2) == !is_nacked);
+}
+
+TEST_CASE("lines 4: only the first message is retried, after a pause that doubles", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(3, nack);
+  for (const uint64_t seconds : {1U, 2U, 4U, 8U, 16U, 30U, 30U}) {
+    CHECK(lines.pause_ms() == seconds * 1000);
+    lines.pass(seconds * 1000);
+    CHECK(lines.all_due() == LineIds{1});
+    REQUIRE(lines.refuse(1, nack));
+  }
+}
+
+TEST_CASE("lines 4: a new message shortens only the pause of strays", "[spool][lines]") {
+  const bool is_stray = GENERATE(false, true);
+  const RefusedLines::Refusal& refusal = is_stray ? stray : forbidden;
+  Lines lines;
+  for (int attempt = 0; attempt < 3; ++attempt) REQUIRE(lines.refuse(1, refusal));
+  REQUIRE(lines.join(2, refusal));
+  CHECK(lines.pause_ms() == (is_stray ? 1000 : 4000));
+}
+
+TEST_CASE("lines 5: a success lets out two, a return one, and a nack none", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(9, no_route);
+  lines.accept(1);
+  CHECK(lines.all_due() == LineIds{2, 3});
+  lines.accept(2);
+  CHECK(lines.all_due() == LineIds{3, 4, 5});
+  REQUIRE(lines.refuse(3, no_route));
+  CHECK(lines.all_due() == LineIds{4, 5, 6});
+  for (const uint64_t id : {4U, 5U, 6U}) REQUIRE(lines.refuse(id, nack));
+  CHECK(lines.all_due().empty());
+  lines.pass(1000);
+  CHECK(lines.all_due() == LineIds{3});
+}
+
+TEST_CASE("lines 5: a barrier that flows stops at its first refusal", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(5, stray);
+  lines.accept(1);
+  REQUIRE(lines.refuse(2, stray));
+  CHECK(lines.all_due() == LineIds{3});
+  REQUIRE(lines.holds_back(3));
+  REQUIRE(lines.join(3, stray));
+  lines.pass(1000);
+  CHECK(lines.all_due() == LineIds{2});
+}
+
+TEST_CASE("lines 6: only messages that have waited five minutes are given up", "[spool][lines]") {
+  const RefusedLines::Refusal refusal = GENERATE(nack, no_route, forbidden);
+  Lines lines;
+  lines.refuse_first(2, refusal);
+  lines.pass(five_minutes_ms - 1);
+  REQUIRE(lines.refuse(3, refusal));
+  REQUIRE(lines.refuse(1, refusal));
+  CHECK(lines.pause_ms() == 1);
+  lines.pass(1);
+  CHECK_FALSE(lines.refuse(1, refusal));
+  lines.end(1, LineEnd::gone);
+  CHECK(lines.all_due() == LineIds{2});
+  CHECK(lines.given_up(2) != nullptr);
+  lines.end(2, LineEnd::gone);
+  CHECK(lines.all_due().empty());
+  CHECK(lines.given_up(3) == nullptr);
+  lines.pass(five_minutes_ms - 2);
+  CHECK(lines.refuse(3, refusal));
+  lines.pass(1);
+  CHECK_FALSE(lines.refuse(3, refusal));
+}
+
+TEST_CASE("lines 6: a success gives a line five more minutes", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(2, nack);
+  lines.pass(five_minutes_ms);
+  lines.accept(1);
+  lines.pass(five_minutes_ms - 1);
+  CHECK(lines.refuse(2, nack));
+  lines.pass(1);
+  CHECK_FALSE(lines.refuse(2, nack));
+}
+
+TEST_CASE("lines 6: after the grace each stray gets one attempt", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(3, stray);
+  lines.pass(lines_grace_ms - 1);
+  REQUIRE(lines.refuse(1, stray));
+  CHECK(lines.pause_ms() == 1);
+  CHECK(lines.without_queue() == 3);
+  lines.pass(1);
+  CHECK_FALSE(lines.refuse(1, stray));
+  lines.end(1, LineEnd::passed);
+  CHECK(lines.all_due() == LineIds{2, 3});
+  CHECK(lines.given_up(2) == nullptr);
+  CHECK(lines.holds_back(4));
+  CHECK(lines.without_queue() == 0);
+}
+
+TEST_CASE("lines 7: the next connection retries at once, and the five minutes go on", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(2, nack);
+  lines.pass(five_minutes_ms - 10);
+  REQUIRE(lines.refuse(1, nack));
+  lines.note_sent(3);
+  lines.begin_connection(lines.now_ms);
+  CHECK(lines.all_due() == LineIds{3, 1});
+  CHECK(lines.under_way() == 0);
+  lines.pass(10);
+  CHECK_FALSE(lines.refuse(1, nack));
+}
+
+TEST_CASE("lines 8 and 9: beyond the limit a message is given up, unless the lane may stand",
+          "[spool][lines]") {
+  const bool is_always = GENERATE(false, true), is_stray = GENERATE(false, true);
+  Lines lines;
+  lines.set_always(is_always);
+  const auto refuse_own_key = [&lines](uint64_t id, bool as_stray) {
+    return lines.refuse(id, refusal_of(as_stray ? LineKind::strays : LineKind::address, SetAside::unroutable,
+                                       std::to_string(id)));
+  };
+  size_t kept_count = 0;
+  for (uint64_t id = 1; id <= RefusedLines::lines_max; ++id)
+    kept_count += refuse_own_key(id, is_stray) ? 1U : 0U;
+  CHECK(kept_count == RefusedLines::lines_max);
+  CHECK(lines.is_full() == !is_stray);
+  CHECK(refuse_own_key(20'001, is_stray) == (!is_always && !is_stray));
+  CHECK(refuse_own_key(20'002, !is_stray));
+  CHECK(lines.refuse(20'003,
+                     refusal_of(is_stray ? LineKind::strays : LineKind::address, SetAside::unroutable, "1")));
+}
+
+TEST_CASE("lines 9: the lane stands for five minutes in all, until it is empty", "[spool][lines]") {
+  Lines lines;
+  lines.set_time(five_minutes_ms - 1, true);
+  lines.begin_connection(five_minutes_ms - 1);
+  lines.set_time(2 * five_minutes_ms, false);
+  CHECK(lines.may_stand());
+  lines.set_time(2 * five_minutes_ms + 1, true);
+  CHECK_FALSE(lines.may_stand());
+  lines.note_lane_empty();
+  CHECK(lines.may_stand());
+  lines.set_always(true);
+  CHECK_FALSE(lines.may_stand());
+}
+
+TEST_CASE("lines 10: when new publishes may overtake a line", "[spool][lines]") {
+  Lines lines;
+  lines.refuse_first(20, nack);
+  REQUIRE(lines.refuse(21, stray));
+  lines.pass(lines_grace_ms - 1);
+  CHECK(lines.overtaken() == 0);
+  lines.pass(1);
+  CHECK(lines.overtaken() == 20);
+  for (uint64_t id = 1; lines.now_ms < five_minutes_ms - lines_grace_ms; ++id) {
+    lines.accept(id);
+    lines.pass(lines_grace_ms - 1);
+    CHECK(lines.overtaken() == 0);
+    lines.pass(1);
+    CHECK(lines.overtaken() == 20 - id);
+  }
+  lines.pass(lines_grace_ms);
+  lines.accept(lines.all_due().at(0));
+  CHECK_FALSE(lines.holds_lane());
+}
+
+TEST_CASE("lines 11: a message with x-delay does not wait as a stray", "[spool][lines]") {
+  RefusedLines::Refusal refusal = GENERATE(stray, no_route);
+  refusal.is_delayed = true;
+  CHECK(Lines().refuse(1, refusal) == (refusal.kind != LineKind::strays));
+}
+
+}  // namespace bellhop::test
