@@ -10,9 +10,15 @@
 namespace bellhop::test::model::forwarding {
 
 class Bucket final : public StoreBackend {
+  std::map<std::string, std::string> own_objects_;
+
  public:
-  Bucket(Clock& clock, std::string name)
-      : StoreBackend(std::move(name), proto::KeyRule::any), clock_(clock) {}
+  // `replaced`, which may be null, has the same objects.
+  Bucket(Clock& clock, std::string name, std::shared_ptr<Bucket> replaced = {})
+      : StoreBackend(std::move(name), proto::KeyRule::any),
+        objects(replaced ? replaced->objects : own_objects_),
+        clock_(clock),
+        replaced_(std::move(replaced)) {}
 
   static std::string checksum_of(const std::string& payload) {
     PayloadHash hash;
@@ -20,7 +26,8 @@ class Bucket final : public StoreBackend {
     return hash.hex();
   }
   std::string add(std::string payload) {
-    return objects.emplace(name() + "-" + std::to_string(++last_key_), std::move(payload)).first->first;
+    return objects.emplace(name() + "-" + std::to_string(clock_.below(UINT64_MAX)), std::move(payload))
+        .first->first;
   }
   bool has(const std::string& key, const std::string& payload) const {
     return objects.contains(key) && objects.at(key) == payload;
@@ -29,7 +36,7 @@ class Bucket final : public StoreBackend {
   std::string locate(const std::string& key) const override { return key; }
   std::string place_id() const override { return "0123456789ab"; }
 
-  std::map<std::string, std::string> objects;
+  std::map<std::string, std::string>& objects;
   uint64_t latency_ms_max = 300, fails_one_in = 0;  // 0: none fails by chance
   uint64_t away_until_ms = 0;
   bool hangs = false;  // while it is away; otherwise uploads fail
@@ -79,7 +86,7 @@ class Bucket final : public StoreBackend {
   }
 
   Clock& clock_;
-  uint64_t last_key_ = 0;
+  const std::shared_ptr<Bucket> replaced_;
 };
 
 }  // namespace bellhop::test::model::forwarding

@@ -11,6 +11,7 @@ namespace bellhop::test::model::forwarding {
 class Exchanges {
  public:
   static constexpr std::string_view owed_queue = "owed";
+  static constexpr std::string_view fatal_queue = "fatal";  // the broker closes the connection over it
 
   Exchanges(Clock& clock, Broker& broker, Ledger& ledger, std::list<Service>& services)
       : clock_(clock), broker_(broker), ledger_(ledger), services_(services) {
@@ -44,6 +45,10 @@ class Exchanges {
     return !service.type.empty() && (!service.has_exchange || has_now(service, Obstacle::no_exchange));
   }
 
+  static void close_connection(Broker::Peer& peer) {
+    peer.state = Broker::Peer::State::closing;
+    peer.wire->write(connection_close(541, "INTERNAL_ERROR"));
+  }
   bool take(Broker::Peer& peer, const proto::Frame& frame) {
     if (frame.type != proto::frame_method) {
       Message& arriving = peer.channels.at(frame.channel).arriving;
@@ -52,7 +57,9 @@ class Exchanges {
     }
     const auto asked = proto::decode_topology_method(frame.payload);
     if (!asked) return false;
-    if (const auto [code, text] = apply(*asked); code != 0) {
+    if (asked->name == fatal_queue) {
+      close_connection(peer);
+    } else if (const auto [code, text] = apply(*asked); code != 0) {
       broker_.close_channel(peer, frame.channel, code, text);
     } else {
       Buffer reply;
@@ -107,9 +114,7 @@ class Exchanges {
       case Obstacle::too_large:
         return refuse(peer, id, record, 406, "PRECONDITION_FAILED - the message is too large");
       case Obstacle::poison:
-        peer.state = Broker::Peer::State::closing;
-        peer.wire->write(connection_close(541, "INTERNAL_ERROR"));
-        return;
+        return close_connection(peer);
       default:
         break;
     }
