@@ -37,6 +37,9 @@ bool says_access_refused(std::string_view text) {
 bool says_no_access_to(std::string_view text, const std::string& kind) {
   return has_words(text, "access to " + kind + " '");
 }
+bool says_no_access_to_topic(std::string_view text, const std::string& routing_key) {
+  return has_words(text, "access to topic '" + routing_key + "' in ");
+}
 std::optional<ForbiddenExchange> parse_forbidden_exchange(std::string_view text) {
   using Cause = ForbiddenExchange::Cause;
   // Names and routing keys may hold any words, so only the text before the first quote decides.

@@ -17,6 +17,8 @@ bool says_no_exchange(std::string_view text, const std::string& exchange);
 bool says_access_refused(std::string_view text);
 // `kind` is "queue", "exchange" or "topic": what a 403 is about.
 bool says_no_access_to(std::string_view text, const std::string& kind);
+// The 403 is about this routing key. A very long key may be cut off in the text.
+bool says_no_access_to_topic(std::string_view text, const std::string& routing_key);
 // The exchange in a 403 for a publish. Nothing: the text is about something else.
 std::optional<ForbiddenExchange> parse_forbidden_exchange(std::string_view text);
 // A 403 is about the write permission. RabbitMQ 4 says so, and older versions may not.

@@ -343,6 +343,11 @@ TEST_CASE("with spool.when: always, a missing exchange holds up only its own mes
   REQUIRE(append(rig.lane, {publish("a", "late"), publish("b"), publish("c", "late")}));
   CHECK(rig.run() == Texts{"b"});
   rig.ack_all();
+  SECTION("whose cause stays known while others go on") {
+    REQUIRE(rig.is_in_use());
+    rig.lane.counts.note_progress(rig.lane.now_ms() + 1);
+    CHECK(rig.lane.counts.obstacle() == "404 NOT_FOUND");
+  }
   SECTION("which follow in their order") {
     rig.missing_exchanges.clear();
     for (const uint64_t pause_ms : {1000U, 200U}) {
@@ -375,6 +380,29 @@ TEST_CASE("the messages behind a forbidden one are not sent singly", "[spool][fo
   CHECK(rig.run() == Texts{"a"});
   rig.ack_all();
   CHECK(rig.run() == Texts{"b", "c"});
+}
+
+TEST_CASE("messages behind one that is too large for its queue are not set aside with it",
+          "[spool][forwarder]") {
+  Rig rig;
+  rig.send_first();
+  rig.add({"too large", "b", "c", "d"});
+  REQUIRE(rig.run().size() == 4);
+  rig.nack_all();
+  rig.now_ms += RefusedLines::tried_for_ms;
+  CHECK(rig.run() == Texts{"too large"});
+  rig.nack_all();
+  CHECK(rig.run() == Texts{"b"});
+  SECTION("they arrive") {
+    rig.ack_all();
+    CHECK(rig.run() == Texts{"c", "d"});
+    CHECK(rig.reasons().size() == 1);
+  }
+  SECTION("unless the queue refuses one as small as they are") {
+    rig.nack_all();
+    CHECK(rig.run().empty());
+    CHECK(rig.reasons().size() == 4);
+  }
 }
 
 TEST_CASE("retries leave new messages half of the window, and a turn", "[spool][forwarder]") {
@@ -595,6 +623,11 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
   rig.add({"c"});
   CHECK(rig.run().empty());
   CHECK(rig.waiting() == Texts{"a", "b", "c"});
+  CHECK(rig.lane.counts.without_queue() == 0);  // a stop must wait, because the queue may be there for "c"
+  rig.now_ms += 1000;
+  CHECK(rig.run() == Texts{"a"});
+  rig.give_back(3);
+  rig.hidden_tags++;
   CHECK(rig.lane.counts.without_queue() == 3);
   CHECK(rig.is_in_use());
   CHECK_FALSE(rig.sender->is_catching_up());
@@ -603,7 +636,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
 
   uint64_t discarded_count = 0;
   SECTION("the others follow in their order when the first gets through") {
-    rig.now_ms = GENERATE(uint64_t{1001}, uint64_t{grace_ms});
+    rig.now_ms = GENERATE(uint64_t{3001}, uint64_t{grace_ms});
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
     CHECK(rig.lane.counts.without_queue() == 0);
@@ -631,7 +664,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
     rig.ack_all();
   }
   SECTION("the others follow when a full queue nacks the first") {
-    rig.now_ms += 1000;
+    rig.now_ms += 2000;
     CHECK(rig.run() == Texts{"a"});
     rig.nack_all();
     CHECK(rig.run() == Texts{"b", "c"});

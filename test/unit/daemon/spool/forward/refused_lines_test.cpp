@@ -68,7 +68,7 @@ TEST_CASE("a message has one stage at a time", "[spool][lines]") {
 TEST_CASE("lines 1 and 2: the answer chooses the line", "[spool][lines]") {
   using Answer = PrivateChannel::Outcome::Kind;
   const auto kind_of = [](Answer answer, uint16_t code, const char* text, bool is_stray = false) {
-    return RefusedLines::kind_of({answer, code, text}, is_stray);
+    return RefusedLines::kind_of({answer, code, text}, "key", is_stray);
   };
   CHECK(kind_of(Answer::nacked, 0, "nack") == LineKind::address);
   CHECK(kind_of(Answer::returned, 312, "NO_ROUTE") == LineKind::address);
@@ -77,6 +77,8 @@ TEST_CASE("lines 1 and 2: the answer chooses the line", "[spool][lines]") {
   CHECK(kind_of(Answer::refused, 403, "ACCESS_REFUSED - access to exchange 'orders'") == LineKind::exchange);
   CHECK(kind_of(Answer::refused, 403, "ACCESS_REFUSED - write access to topic 'key' in exchange 'orders'") ==
         LineKind::forbidden_key);
+  CHECK(kind_of(Answer::refused, 403, "ACCESS_REFUSED - write access to topic 'copy' in exchange 'orders'") ==
+        LineKind::address);
   CHECK_FALSE(kind_of(Answer::refused, 406, "PRECONDITION_FAILED"));
 }
 
@@ -169,14 +171,28 @@ TEST_CASE("lines 6: only messages that have waited five minutes are given up", "
   CHECK_FALSE(lines.refuse(1, refusal));
   lines.end(1, LineEnd::gone);
   CHECK(lines.all_due() == LineIds{2});
-  CHECK(lines.given_up(2) != nullptr);
+  CHECK(lines.given_up(2, 0) != nullptr);
   lines.end(2, LineEnd::gone);
   CHECK(lines.all_due().empty());
-  CHECK(lines.given_up(3) == nullptr);
+  CHECK(lines.given_up(3, 0) == nullptr);
   lines.pass(five_minutes_ms - 2);
   CHECK(lines.refuse(3, refusal));
   lines.pass(1);
   CHECK_FALSE(lines.refuse(3, refusal));
+}
+
+TEST_CASE("lines 6: a nack gives up no smaller message without an attempt", "[spool][lines]") {
+  RefusedLines::Refusal refusal = GENERATE(nack, no_route);
+  refusal.body_bytes = 6000;
+  Lines lines;
+  lines.refuse_first(2, refusal);
+  lines.pass(five_minutes_ms);
+  REQUIRE_FALSE(lines.refuse(1, refusal));
+  lines.end(1, LineEnd::gone);
+  CHECK(lines.given_up(2, 6000) != nullptr);
+  CHECK((lines.given_up(2, 5999) == nullptr) == (refusal.why == SetAside::nacked));
+  refusal.body_bytes = 5999;
+  CHECK_FALSE(lines.refuse(2, refusal));
 }
 
 TEST_CASE("lines 6: a success gives a line five more minutes", "[spool][lines]") {
@@ -201,7 +217,7 @@ TEST_CASE("lines 6: after the grace each stray gets one attempt", "[spool][lines
   CHECK_FALSE(lines.refuse(1, stray));
   lines.end(1, LineEnd::passed);
   CHECK(lines.all_due() == LineIds{2, 3});
-  CHECK(lines.given_up(2) == nullptr);
+  CHECK(lines.given_up(2, 0) == nullptr);
   CHECK(lines.holds_back(4));
   CHECK(lines.without_queue() == 0);
 }
