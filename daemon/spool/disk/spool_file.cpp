@@ -33,6 +33,11 @@ bool is_in_upload_queue(const LogEntry& entry) {
   return entry.vhost.starts_with(UploadQueueName::mark);
 }
 
+bool follows(const LogEntry& entry, const LogEntry& before) {
+  return entry.id == before.id + 1 && entry.is_set_aside == before.is_set_aside &&
+         entry.vhost == before.vhost;
+}
+
 SpooledPublish publish_of(const Query& row) {
   SpooledPublish out{row.text(0), row.text(1), row.number(2) != 0, {}, {}};
   const Bytes header = row.bytes(3);
@@ -91,9 +96,9 @@ SpoolFile::SpoolFile(std::string path, std::unique_ptr<Database> database)
           *database_,
           "SELECT exchange, routing_key, mandatory, header, length(body) FROM message WHERE id = ?"),
       renumber_(*database_, "UPDATE message SET id = ? WHERE id = ?"),
-      delete_(*database_, "DELETE FROM message WHERE id = ?"),
+      delete_(*database_, "DELETE FROM message WHERE id BETWEEN ? AND ?"),
       enqueue_(*database_, "INSERT INTO log VALUES (?, ?, ?, ?, ?, ?, ?)"),
-      dequeue_(*database_, "DELETE FROM log WHERE vhost = ? AND is_set_aside = ? AND id = ?"),
+      dequeue_(*database_, "DELETE FROM log WHERE vhost = ? AND is_set_aside = ? AND id BETWEEN ? AND ?"),
       read_(*database_,
             "SELECT id, bytes, accepted_ms, spooled_ms, reason FROM log"
             " WHERE vhost = ? AND is_set_aside = ? AND id > ? ORDER BY id LIMIT ?"),
@@ -131,23 +136,26 @@ Result<void> SpoolFile::end_reading() {
 
 void SpoolFile::clean() {
   if (!is_writable_) return;
-  for (; deleting_ < std::min(to_delete_.size(), deletes_max); ++deleting_)
-    delete_rows(to_delete_[deleting_]);
+  for (const size_t end = std::min(to_delete_.size(), deletes_max); deleting_ < end;) {
+    const LogEntry& first = to_delete_[deleting_++];
+    while (deleting_ < end && follows(to_delete_[deleting_], to_delete_[deleting_ - 1])) ++deleting_;
+    delete_rows(first, to_delete_[deleting_ - 1].id);
+  }
   if (!can_shrink()) return;
   database_->run("PRAGMA incremental_vacuum(512)");
   database_->ask_to_tidy_up();  // which cuts the file
 }
 
-void SpoolFile::delete_rows(const LogEntry& entry) {
-  dequeue_.with(entry.vhost, entry.is_set_aside, entry.id).run();
-  delete_.with(entry.id).run();
-  if (!is_in_upload_queue(entry)) return;
-  Query(*database_, "DELETE FROM payload WHERE id = ?").with(entry.id).run();
+void SpoolFile::delete_rows(const LogEntry& first, uint64_t last_id) {
+  dequeue_.with(first.vhost, first.is_set_aside, first.id, last_id).run();
+  delete_.with(first.id, last_id).run();
+  if (!is_in_upload_queue(first)) return;
+  Query(*database_, "DELETE FROM payload WHERE id BETWEEN ? AND ?").with(first.id, last_id).run();
   has_lost_upload_ = true;
 }
 
 void SpoolFile::erase(const LogEntry& entry) {
-  delete_rows(entry);
+  delete_rows(entry, entry.id);
   has_remains_ = true;
 }
 
@@ -227,7 +235,7 @@ void SpoolFile::remove(const LogEntry& entry) {
 }
 
 void SpoolFile::change(const LogEntry& entry, const LogEntry& changed) {
-  dequeue_.with(entry.vhost, entry.is_set_aside, entry.id).run();
+  dequeue_.with(entry.vhost, entry.is_set_aside, entry.id, entry.id).run();
   if (changed.id != entry.id) renumber_.with(changed.id, entry.id).run();
   if (is_in_upload_queue(entry))
     Query(*database_, "UPDATE payload SET id = ? WHERE id = ?").with(changed.id, entry.id).run();

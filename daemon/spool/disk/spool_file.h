@@ -117,7 +117,8 @@ class SpoolFile {
  private:
   Result<void> note_trouble(Result<void> outcome);
   bool is_worth_erasing();
-  void delete_rows(const LogEntry& entry);
+  // The messages from `first` to `last_id`, which all have the virtual host and kind of `first`.
+  void delete_rows(const LogEntry& first, uint64_t last_id);
   void enqueue(const LogEntry& entry);
   bool is_log_empty() { return database_->ask("SELECT 1 FROM log LIMIT 1") == 0; }
   SpoolFile(std::string path, std::unique_ptr<Database> database);
