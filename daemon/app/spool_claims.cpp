@@ -39,7 +39,7 @@ Result<void> renew_payloads(DiskSpool& spool, const std::string& name, const Tou
       const auto message = SpoolAdmin(spool).message(entry.id);
       if (!message) return failure(message.error());
       if (!message.value()) continue;
-      if (const auto touched = touch_claim(touch, message.value()->body); !touched)
+      if (const auto touched = touch_claim(touch, message.value()->publish.body); !touched)
         outcome =
             failure("message " + std::to_string(entry.id) + ": " + touched.error() + "; export and drop it");
     }

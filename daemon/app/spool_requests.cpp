@@ -50,8 +50,10 @@ Result<void> read_page(SpoolAdmin& admin, const SpoolRequest& request, SpoolAnsw
       auto message = admin.message(entry.id);
       if (!message) return Error{message.error()};
       if (!message.value()) continue;
-      bytes += row_bytes(*message.value());
-      out.messages.push_back(std::move(*message.value()));
+      StoredMessage& stored = *message.value();
+      bytes += row_bytes(stored.publish);
+      entry.is_damaged = stored.is_damaged;
+      out.messages.push_back(std::move(stored.publish));
       out.entries.push_back(std::move(entry));
     }
   }
@@ -81,7 +83,8 @@ Result<SpoolAnswer> answer(DiskSpool& spool, const SpoolRequest& request) {
   if (request.action == "list" || request.action == "read") {
     if (auto read = read_page(admin, request, out); !read) return Error{read.error()};
   } else if (request.action == "retry" || request.action == "drop") {
-    const auto changed = request.action == "retry" ? admin.retry(request.which) : admin.drop(request.which);
+    const auto changed = request.action == "retry" ? admin.retry(request.which, &out.still_damaged)
+                                                   : admin.drop(request.which);
     if (!changed) return Error{changed.error()};
     out.changed = changed.value();
     log_warn("spool changed by the admin socket", {{"operation", request.action}, {"messages", out.changed}});
@@ -107,10 +110,12 @@ std::string answer_encoded(DiskSpool& spool, const std::string& request) {
     entries[i]["payload_bytes"] = entry.payload_bytes;
     if (!entry.upload_route.empty()) entries[i]["upload_route"] = entry.upload_route;
     if (!entry.local_store.empty()) entries[i]["local_store"] = entry.local_store;
+    if (entry.is_damaged) entries[i]["is_damaged"] = true;
   }
   return cbor_of({{"entries", std::move(entries)},
                   {"messages", std::move(messages)},
                   {"changed", made.value().changed},
+                  {"still_damaged", made.value().still_damaged},
                   {"damaged_files", made.value().damaged_files}});
 }
 
@@ -135,7 +140,9 @@ Result<SpoolAnswer> decode_spool_answer(const std::string& bytes) {
       entry.payload_bytes = sent.value("payload_bytes", entry.body_bytes);
       entry.upload_route = sent.value("upload_route", std::string());
       entry.local_store = sent.value("local_store", std::string());
+      entry.is_damaged = sent.value("is_damaged", false);
     }
+    out.still_damaged = json.value("still_damaged", uint64_t{0});
     json.at("changed").get_to(out.changed);
     json.at("damaged_files").get_to(out.damaged_files);
     for (const RequestJson& each : json.at("messages")) {

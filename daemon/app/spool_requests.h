@@ -19,6 +19,7 @@ struct SpoolAnswer {
   std::vector<SpoolEntry> entries;       // one page; empty: there are no more
   std::vector<SpooledPublish> messages;  // read: one for each entry, about 4 MiB in all
   uint64_t changed = 0;                  // retry, drop
+  uint64_t still_damaged = 0;            // retry: these stay set aside
   uint64_t damaged_files = 0;
 };
 

@@ -131,7 +131,7 @@ def test_a_disk_that_takes_nothing_is_still_forwarded_and_tried_again(spooling, 
 def test_sigkill_at_each_write_and_flush_of_a_commit(spooling, host):
     it = spooling(env=host.env)
     numbers = Numbers(it)
-    for step in range(5):  # two pages with a header each, and the flush
+    for step in range(7):  # three pages with a header each, and the flush
         host.fail(KILL, after=step)
         numbers.send()
         assert it.daemon.wait() == -9

@@ -44,6 +44,7 @@ Json entry_json(const SpoolEntry& entry) {
            {"accepted_at", proto::utc_seconds(static_cast<int64_t>(entry.accepted_ms / 1000))},
            {"age_seconds", entry.age_ms / 1000}};
   if (entry.is_set_aside) out["reason"] = json_text(entry.reason);
+  if (entry.is_damaged) out["damaged"] = true;
   if (!entry.is_set_aside) out["waits_for"] = entry.upload_route.empty() ? "broker" : "upload";
   if (!entry.upload_route.empty()) out["upload_route"] = json_text(entry.upload_route);
   if (!entry.local_store.empty()) out["upload_store"] = json_text(entry.local_store);
@@ -121,6 +122,9 @@ class SpoolCommand {
         err_ << "bellhop: " << (config_.spool ? config_.spool->path : "the spool") << " has "
              << counted(got.damaged_files, "damaged file") << ", which this command leaves out\n";
       count_ += got.changed;
+      if (got.still_damaged != 0)
+        problem("retry leaves " + counted(got.still_damaged, "damaged message") +
+                " set aside; use `bellhop spool export` and `bellhop spool drop`");
       if (got.entries.empty()) return {};
       request_.after_id = got.entries.back().id;
       for (size_t i = 0; i < got.entries.size(); ++i) {
@@ -160,6 +164,8 @@ class SpoolCommand {
 
   // Shows or exports one.
   Result<void> take(const SpoolEntry& entry, SpooledPublish publish) {
+    if (entry.is_damaged)
+      problem(fmt::format("message {} is damaged, so it may differ from what was published", entry.id));
     if (search_ == nullptr) {
       auto opened = ObjectSearch::open(config_);
       if (!opened) return Error{opened.error()};

@@ -56,6 +56,7 @@ Result<std::vector<SpoolEntry>> SpoolAdmin::list(const SpoolSelection& which, ui
       shown.accepted_ms = entry.accepted_ms;
       shown.age_ms = now_ms - std::min(now_ms, entry.spooled_ms);
       shown.is_set_aside = entry.is_set_aside;
+      shown.is_damaged = entry.is_set_aside_as_damaged();
       shown.reason = std::move(entry.reason);
       out.push_back(std::move(shown));
     }
@@ -64,29 +65,34 @@ Result<std::vector<SpoolEntry>> SpoolAdmin::list(const SpoolSelection& which, ui
   return out;
 }
 
-Result<std::optional<SpooledPublish>> SpoolAdmin::message(uint64_t id) {
-  std::optional<SpooledPublish> out;
+Result<std::optional<StoredMessage>> SpoolAdmin::message(uint64_t id) {
+  std::optional<StoredMessage> out;
   const auto read = disk_.run(Kind::read, [&](SpoolFiles& files) { out = files.message(id); });
   if (!read) return Error{read.error()};
   return out;
 }
 
-Result<uint64_t> SpoolAdmin::change_all(Kind kind, const SpoolSelection& which,
-                                        const std::function<Change(SpoolFiles&, const LogEntry&)>& work) {
+Result<uint64_t> SpoolAdmin::change_all(Kind kind, const SpoolSelection& which, const Work& work) {
   uint64_t changed = 0, after_id = 0;
   std::optional<uint64_t> last_id;  // what comes meanwhile is not meant
   while (true) {
     std::vector<std::pair<DiskLane*, Change>> changes;
+    uint64_t damaged = 0;  // of the changed ones
+    const uint64_t page_after_id = after_id;
     const auto change_page = [&](SpoolFiles& files) {
       if (!last_id) last_id = spool_.shared_.next_id - 1;
       for (const LogEntry& entry : entries(files, which, after_id, page_max)) {
         if (entry.id > *last_id) break;
-        changes.emplace_back(&spool_.lane(entry.vhost), work(files, entry));
         after_id = entry.id;
+        const auto change = work(files, entry);
+        if (!change) continue;
+        changes.emplace_back(&spool_.lane(entry.vhost), *change);
+        if (entry.is_set_aside_as_damaged()) ++damaged;
       }
     };
     const auto done = disk_.run(kind, change_page, [&](const Result<void>& outcome) {
       if (!outcome && kind == Kind::write) return;  // what a read removed is gone all the same
+      spool_.shared_.damaged -= damaged;
       for (const auto& [lane, change] : changes) lane->count_command(change);
     });
     if (!done) return Error{done.error()};
@@ -95,16 +101,23 @@ Result<uint64_t> SpoolAdmin::change_all(Kind kind, const SpoolSelection& which,
       if (auto deleted = disk_.run(Kind::write, &SpoolFiles::clean); !deleted)
         return Error{deleted.error() + "; what was dropped may be back after a restart"};
     }
-    if (changes.empty()) return changed;
+    if (after_id == page_after_id) return changed;
     changed += changes.size();
   }
 }
 
-Result<uint64_t> SpoolAdmin::retry(const SpoolSelection& which) {
+Result<uint64_t> SpoolAdmin::retry(const SpoolSelection& which, uint64_t* damaged) {
   if (which.is_set_aside == false) return uint64_t{0};
   SpoolSelection set_aside = which;
   set_aside.is_set_aside = true;
-  return change_all(Kind::write, set_aside, [this](SpoolFiles& files, const LogEntry& entry) {
+  const auto put_back = [this, damaged](SpoolFiles& files, const LogEntry& entry) -> std::optional<Change> {
+    // Any other message keeps its checksum, and its lane verifies it.
+    if (entry.is_set_aside_as_damaged()) {
+      if (const auto stored = files.message(entry.id); !stored || stored->is_damaged) {
+        if (damaged != nullptr) ++*damaged;
+        return std::nullopt;
+      }
+    }
     LogEntry changed = entry;
     changed.id = spool_.shared_.next_id++;
     changed.is_set_aside = false;
@@ -113,7 +126,8 @@ Result<uint64_t> SpoolAdmin::retry(const SpoolSelection& which) {
     files.change(entry, changed);
     const auto bytes = static_cast<int64_t>(entry.bytes);
     return Change{1, bytes, -1, -bytes};
-  });
+  };
+  return change_all(Kind::write, set_aside, put_back);
 }
 
 Result<uint64_t> SpoolAdmin::drop(const SpoolSelection& which) {

@@ -18,6 +18,7 @@ struct SpoolEntry {
   std::string reason;             // why it was set aside
   std::string upload_route = {};  // not empty: it is in this route's upload queue
   std::string local_store = {};   // not empty: its payload is local, and is due for this store
+  bool is_damaged = false;        // known once it is set aside for that reason, or has been read whole
 };
 
 // Which messages. What is left out does not matter.
@@ -37,21 +38,23 @@ class SpoolAdmin {
   Result<std::vector<SpoolEntry>> list(const SpoolSelection& which, uint64_t after_id, size_t count,
                                        PayloadSize payload_size = nullptr);
   // One message whole. Nothing: there is none with that id.
-  Result<std::optional<SpooledPublish>> message(uint64_t id);
-  // Set-aside messages wait again, behind all others and with new ids. Gives how many.
-  Result<uint64_t> retry(const SpoolSelection& which);
+  Result<std::optional<StoredMessage>> message(uint64_t id);
+  // Set-aside messages wait again, behind all others and with new ids. Gives how many. Those that
+  // were set aside as damaged and still are stay, and are counted in `damaged`.
+  Result<uint64_t> retry(const SpoolSelection& which, uint64_t* damaged = nullptr);
   // Removes them for good, with their local payloads. Gives how many.
   Result<uint64_t> drop(const SpoolSelection& which);
 
  private:
   using Kind = GroupCommit::Kind;
   using Change = DiskLane::Change;
+  // Nothing: the message stays as it is.
+  using Work = std::function<std::optional<Change>(SpoolFiles&, const LogEntry&)>;
 
   std::vector<LogEntry> entries(SpoolFiles& files, const SpoolSelection& which, uint64_t after_id,
                                 size_t count) const;
-  // Calls `work` for each selected message, in one transaction per page. Gives how many there were.
-  Result<uint64_t> change_all(Kind kind, const SpoolSelection& which,
-                              const std::function<Change(SpoolFiles&, const LogEntry&)>& work);
+  // Calls `work` for each selected message, in one transaction per page. Gives how many it has changed.
+  Result<uint64_t> change_all(Kind kind, const SpoolSelection& which, const Work& work);
 
   DiskSpool& spool_;
   GroupCommit& disk_;

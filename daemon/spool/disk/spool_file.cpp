@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "daemon/spool/disk/message_checksum.h"
 #include "daemon/spool/disk/upload_queue_name.h"
+#include "proto/claim_frame.h"
 
 namespace bellhop {
 
@@ -26,6 +28,12 @@ constexpr const char* schema =
 constexpr const char* schema_of_uploads =
     "CREATE TABLE IF NOT EXISTS payload (id INTEGER PRIMARY KEY, store TEXT NOT NULL, key TEXT NOT NULL,"
     " bytes INTEGER NOT NULL, xxh128 TEXT NOT NULL); PRAGMA user_version = 2";
+constexpr const char* schema_of_checksums =
+    "CREATE TABLE IF NOT EXISTS checksum (id INTEGER PRIMARY KEY, xxh3 INTEGER NOT NULL);"
+    "CREATE TRIGGER IF NOT EXISTS delete_checksum AFTER DELETE ON message"
+    " BEGIN DELETE FROM checksum WHERE id = old.id; END;"
+    "CREATE TRIGGER IF NOT EXISTS renumber_checksum AFTER UPDATE OF id ON message"
+    " BEGIN UPDATE OR REPLACE checksum SET id = new.id WHERE id = old.id; END";
 constexpr const char* any_upload = "SELECT 1 FROM log WHERE vhost >= char(1) AND vhost < char(2) LIMIT 1";
 static_assert(version_with_uploads == 2 && application_id == 1650814060 && UploadQueueName::mark == 1);
 
@@ -65,6 +73,7 @@ Result<std::unique_ptr<SpoolFile>> SpoolFile::open(const std::string& path, Data
   const int64_t found = database.ask("PRAGMA user_version");
   const int64_t tables = database.ask("SELECT count(*) FROM sqlite_schema");
   const int64_t whose = database.ask("PRAGMA application_id");
+  const bool has_checksums = database.ask("SELECT 1 FROM sqlite_schema WHERE name = 'checksum'") != 0;
   if (tables == 0) database.run(schema);
   const auto done = database.commit();
   trouble = done ? Database::Trouble::other : database.trouble();
@@ -75,6 +84,7 @@ Result<std::unique_ptr<SpoolFile>> SpoolFile::open(const std::string& path, Data
                  ", this bellhop knows " + std::to_string(version_with_uploads) +
                  "); let that one empty it, or set another spool.path"};
   std::unique_ptr<SpoolFile> out(new SpoolFile(path, std::move(opened.value())));
+  if (has_checksums) out->checksums_.emplace(*out->database_);
   if (auto prepared = out->database_->outcome(); !prepared) {
     trouble = out->database_->trouble();
     return Error{prepared.error()};
@@ -108,6 +118,12 @@ SpoolFile::SpoolFile(std::string path, std::unique_ptr<Database> database)
       note_fact_(*database_, "INSERT OR REPLACE INTO fact VALUES (?, ?)"),
       forget_fact_(*database_, "DELETE FROM fact WHERE name = ?") {}
 
+SpoolFile::ChecksumQueries::ChecksumQueries(Database& database)
+    : put(database, "INSERT OR REPLACE INTO checksum VALUES (?, ?)"),
+      get_message(database,
+                  "SELECT exchange, routing_key, mandatory, header, body, xxh3 IS NOT NULL, xxh3"
+                  " FROM message LEFT JOIN checksum USING (id) WHERE message.id = ?") {}
+
 void SpoolFile::begin() {
   if (is_writable_) database_->begin();
 }
@@ -117,7 +133,9 @@ Result<void> SpoolFile::commit() {
   const size_t deleted = std::exchange(deleting_, 0);
   const bool ends_uploads = std::exchange(has_lost_upload_, false) && database_->ask(any_upload) == 0;
   if (ends_uploads) database_->run("PRAGMA user_version = 1");
+  const bool has_made_checksums = std::exchange(has_made_checksums_, false);
   if (auto outcome = note_trouble(database_->commit()); !outcome) {
+    if (has_made_checksums) checksums_.reset();
     // The transaction may have begun version 2. If that cannot be read, the next read fails too.
     if (has_uploads_ && database_->ask("PRAGMA user_version") == 1) has_uploads_ = false;
     return outcome;
@@ -208,7 +226,13 @@ Result<void> SpoolFile::note_trouble(Result<void> outcome) {
   return outcome;
 }
 
-void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish) {
+void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish, uint64_t checksum) {
+  if (!checksums_) {
+    database_->run(schema_of_checksums);
+    checksums_.emplace(*database_);
+    has_made_checksums_ = true;
+  }
+  checksums_->put.with(entry.id, checksum).run();
   put_.with(entry.id, publish.exchange, publish.routing_key, publish.mandatory, publish.header, publish.body)
       .run();
   enqueue(entry);
@@ -256,18 +280,30 @@ std::vector<LogCount> SpoolFile::count() {
   while (query.next())
     out.push_back({query.text(0), query.number(1) != 0, static_cast<uint64_t>(query.number(2)),
                    static_cast<uint64_t>(query.number(3))});
-  if (gone_.size() == 0) return out;
   for (LogCount& count : out) {
+    if (gone_.size() == 0) {
+      if (count.is_set_aside) count.damaged = count_damaged(count.vhost);
+      continue;
+    }
     count.messages = count.bytes = 0;
     for (uint64_t after_id = 0;;) {
       const std::vector<LogEntry> page = read(count.vhost, count.is_set_aside, after_id, 1000);
       if (page.empty()) break;
       after_id = page.back().id;
       count.messages += page.size();
-      for (const LogEntry& entry : page) count.bytes += entry.bytes;
+      for (const LogEntry& entry : page) {
+        count.bytes += entry.bytes;
+        if (entry.is_set_aside_as_damaged()) ++count.damaged;
+      }
     }
   }
   return out;
+}
+
+uint64_t SpoolFile::count_damaged(const std::string& vhost) {
+  const std::string reason = damaged_reason;
+  Query query(*database_, "SELECT count(*) FROM log WHERE vhost = ? AND is_set_aside = 1 AND reason = ?");
+  return query.with(vhost, reason).next() ? static_cast<uint64_t>(query.number(0)) : 0;
 }
 
 std::vector<LogEntry> SpoolFile::read(const std::string& vhost, bool is_set_aside, uint64_t after_id,
@@ -289,14 +325,20 @@ std::vector<LogEntry> SpoolFile::read(const std::string& vhost, bool is_set_asid
   return out;
 }
 
-std::optional<SpooledPublish> SpoolFile::message(uint64_t id) {
-  if (gone_.contains(id) || !get_.with(id).next()) return std::nullopt;
-  SpooledPublish out = publish_of(get_);
-  const Bytes body = get_.bytes(4);
-  out.body.assign(body.begin(), body.end());
-  get_.end();
-  out.local = local_payload(id);
-  return out;
+std::optional<StoredMessage> SpoolFile::message(uint64_t id) {
+  Query& row = checksums_ ? checksums_->get_message : get_;
+  if (gone_.contains(id) || !row.with(id).next()) return std::nullopt;
+  SpooledPublish publish = publish_of(row);
+  const Bytes body = row.bytes(4);
+  publish.body.assign(body.begin(), body.end());
+  std::optional<uint64_t> stored;
+  if (checksums_ && row.number(5) != 0) stored = static_cast<uint64_t>(row.number(6));
+  row.end();
+  publish.local = local_payload(id);
+  // A read that has missed the local payload must not make the message look damaged.
+  if (has_error()) return std::nullopt;
+  const uint64_t found = message_checksum(publish), expected = stored.value_or(found);
+  return StoredMessage{std::move(publish), expected, found != expected};
 }
 
 std::optional<SpooledPublish> SpoolFile::message_without_body(uint64_t id, uint64_t& body_bytes) {
@@ -317,8 +359,14 @@ std::optional<LocalPayload> SpoolFile::local_payload(uint64_t id) {
 
 void SpoolFile::for_each_local_key(const std::function<void(const std::string&)>& visit) {
   if (!has_uploads_) return;
-  Query query(*database_, "SELECT key FROM payload");
-  while (query.next()) visit(query.text(0));
+  // The claim in the body has the key too, which saves the file if the other copy of the key is damaged.
+  Query query(*database_, "SELECT key, substr(body, ?) FROM payload LEFT JOIN message USING (id)");
+  query.with(uint64_t{proto::claim_prefix_bytes + 1});
+  while (query.next()) {
+    const std::string key = query.text(0), claimed_key = query.text(1);
+    visit(key);
+    if (claimed_key != key) visit(claimed_key);
+  }
 }
 
 SpoolFile::State SpoolFile::state() {

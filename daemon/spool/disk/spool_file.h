@@ -8,6 +8,10 @@
 // payloads. An older bellhop then refuses the file, and does not forward claims of files that only this host
 // has.
 //
+// The table `checksum` comes with the first message that this release writes. Older releases do not know the
+// table, so triggers in the file delete and renumber a checksum with its message, whichever release does
+// that. A checksum thus never meets another message. A message without a checksum is good.
+//
 // A removed message is gone at once, whatever the disk does; a later transaction deletes it. After a failed
 // flush bellhop writes no more to the file, because nobody knows what the disk has of it. It still reads and
 // forwards what is in it.
@@ -28,6 +32,9 @@
 
 namespace bellhop {
 
+// Spools store this text, and their damaged messages are counted by it.
+inline constexpr const char* damaged_reason = "it is damaged: it does not match its checksum";
+
 struct LogEntry {
   uint64_t id = 0;    // grows in the order of acceptance
   std::string vhost;  // or an UploadQueueName, here and wherever the files take a virtual host
@@ -36,6 +43,8 @@ struct LogEntry {
   uint64_t spooled_ms = 0;   // the spool's own time (spool_clock.h)
   bool is_set_aside = false;
   std::string reason;  // why it was set aside
+
+  bool is_set_aside_as_damaged() const { return reason == damaged_reason; }
 };
 
 // What a virtual host has of one kind.
@@ -43,6 +52,14 @@ struct LogCount {
   std::string vhost;
   bool is_set_aside = false;
   uint64_t messages = 0, bytes = 0;
+  uint64_t damaged = 0;  // of the messages: they are set aside for that reason
+};
+
+// A message as the disk has it now.
+struct StoredMessage {
+  SpooledPublish publish;
+  uint64_t checksum = 0;  // a copy keeps it, so that the copy of a damaged message is damaged too
+  bool is_damaged = false;
 };
 
 // What a message counts as, of spool.max_bytes.
@@ -89,7 +106,7 @@ class SpoolFile {
   bool can_shrink();
 
   // --- within a transaction ---
-  void put(const LogEntry& entry, const SpooledPublish& publish);
+  void put(const LogEntry& entry, const SpooledPublish& publish, uint64_t checksum);
   // The same message with another entry. Precondition: takes_more().
   void change(const LogEntry& entry, const LogEntry& changed);
   // Deletes it at once. Precondition: takes_more().
@@ -105,7 +122,8 @@ class SpoolFile {
   bool has(const LogEntry& entry);
   // At most `count` of one virtual host's and kind, by id, from the first one above `after_id`.
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
-  std::optional<SpooledPublish> message(uint64_t id);
+  // Verifies it. Nothing: it is not here, or the read has failed.
+  std::optional<StoredMessage> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
   std::optional<LocalPayload> local_payload(uint64_t id);
   // Also of the messages that are removed, but not yet deleted.
@@ -115,10 +133,16 @@ class SpoolFile {
   std::vector<std::pair<std::string, Buffer>> facts();
 
  private:
+  struct ChecksumQueries {
+    explicit ChecksumQueries(Database& database);
+    Query put, get_message;
+  };
+
   Result<void> note_trouble(Result<void> outcome);
   bool is_worth_erasing();
   // The messages from `first` to `last_id`, which all have the virtual host and kind of `first`.
   void delete_rows(const LogEntry& first, uint64_t last_id);
+  uint64_t count_damaged(const std::string& vhost);
   void enqueue(const LogEntry& entry);
   bool is_log_empty() { return database_->ask("SELECT 1 FROM log LIMIT 1") == 0; }
   SpoolFile(std::string path, std::unique_ptr<Database> database);
@@ -127,6 +151,8 @@ class SpoolFile {
   const std::unique_ptr<Database> database_;
   Query put_, get_, get_without_body_, renumber_, delete_, enqueue_, dequeue_, read_;
   Query note_state_, note_fact_, forget_fact_;
+  std::optional<ChecksumQueries> checksums_;  // if the file has that table
+  bool has_made_checksums_ = false;           // in this transaction
   bool is_writable_ = true, is_newest_ = true, is_damaged_ = false;
   bool has_uploads_ = false;        // it has version 2
   bool has_lost_upload_ = false;    // an upload queue has, in this transaction

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "daemon/log/log_line.h"
+#include "daemon/spool/disk/message_checksum.h"
 #include "daemon/spool/disk/spool_disk.h"
 #include "proto/text.h"
 
@@ -209,7 +210,7 @@ void SpoolFiles::remove_used_up() {
 }
 
 void SpoolFiles::put(const LogEntry& entry, const SpooledPublish& publish) {
-  if (has_writable()) files_.back()->put(entry, publish);
+  if (has_writable()) files_.back()->put(entry, publish, message_checksum(publish));
 }
 
 SpoolFile& SpoolFiles::file_of(const LogEntry& entry) {
@@ -227,8 +228,8 @@ void SpoolFiles::change(const LogEntry& entry, const LogEntry& changed) {
   SpoolFile& file = file_of(entry);
   if (file.takes_more()) {
     file.change(entry, changed);
-  } else if (const auto publish = file.message(entry.id); publish && !file.has_error()) {
-    put(changed, *publish);
+  } else if (const auto stored = file.message(entry.id)) {
+    if (has_writable()) files_.back()->put(changed, stored->publish, stored->checksum);
     copied_.emplace(entry.id, entry);
   }
 }
@@ -264,7 +265,7 @@ std::vector<LogEntry> SpoolFiles::read(const std::string& vhost, bool is_set_asi
   return out;
 }
 
-std::optional<SpooledPublish> SpoolFiles::message(uint64_t id) {
+std::optional<StoredMessage> SpoolFiles::message(uint64_t id) {
   for (const auto& file : files_) {
     if (auto found = file->message(id)) return found;
   }

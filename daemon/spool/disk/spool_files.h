@@ -63,7 +63,8 @@ class SpoolFiles {
   void put(const LogEntry& entry, const SpooledPublish& publish);
   // A message of an older file moves to the newest, and `changed` must then have a new id.
   void change(const LogEntry& entry, const LogEntry& changed);
-  // Puts `publish` with `changed`, which has a new id, in place of the entry's message.
+  // Puts `publish` with `changed`, which has a new id, in place of the entry's message. The caller has
+  // verified that message, because `publish` gets a new checksum.
   void replace(const LogEntry& entry, const LogEntry& changed, const SpooledPublish& publish);
   void clean();
 
@@ -73,7 +74,7 @@ class SpoolFiles {
   std::optional<LogEntry> find(const std::string& vhost, bool is_set_aside, uint64_t id);
   // At most `count` of one virtual host's and kind, by id, from the first one above `after_id`.
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
-  std::optional<SpooledPublish> message(uint64_t id);
+  std::optional<StoredMessage> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
   std::optional<LocalPayload> local_payload(uint64_t id);
   std::vector<LogCount> count();

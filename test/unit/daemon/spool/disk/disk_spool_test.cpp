@@ -140,7 +140,7 @@ TEST_CASE("a person sees messages, tries them again and drops them", "[spool]") 
   CHECK(all[0].body_bytes == 3);
   CHECK(all[3].vhost == "other");
   CHECK(SpoolAdmin(*spool).list({}, all[1].id, 1).value()[0].id == all[2].id);
-  CHECK(as_text(SpoolAdmin(*spool).message(first).value()->body) == "one");
+  CHECK(as_text(SpoolAdmin(*spool).message(first).value()->publish.body) == "one");
   CHECK(spool->state().vhosts[0].set_aside == 1);
   CHECK(spool->state().vhosts[0].waiting == 2);
 

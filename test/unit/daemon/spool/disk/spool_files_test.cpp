@@ -3,6 +3,7 @@
 #include <fstream>
 #include <set>
 
+#include "daemon/spool/disk/upload_queue_name.h"
 #include "test/unit/daemon/spool/spool_folder_fixture.h"
 
 using namespace bellhop;
@@ -64,6 +65,54 @@ TEST_CASE("several files are one spool, and an older one goes when it is empty",
   lane.remove_forwarded({7});
   CHECK(bodies(*spool, "/") == Texts{"one", "three"});
   CHECK(names(folder.config.path) == std::set<std::string>{"lock", "messages-2.db"});
+}
+
+TEST_CASE("a lane's reads leave damaged messages out, and set them aside", "[spool]") {
+  const TestFolder folder;
+  { REQUIRE(append(folder.open()->lane("/"), {publish("a"), publish("b"), publish("c"), publish("d")})); }
+  run_sql(folder.config.path + "/messages-1.db", "UPDATE message SET body = x'00' WHERE id != 3");
+  const auto spool = folder.open();
+  DiskLane& lane = spool->lane("/");
+  uint64_t revision = lane.counts.revision();
+
+  // The first two pages have only a damaged message each.
+  const auto page = lane.read_waiting(0, 1, 1000);
+  REQUIRE(page.value().size() == 1);
+  CHECK(page.value()[0].id == 3);
+  CHECK(lane.counts.set_aside() == 2);
+  CHECK(lane.counts.revision() > revision);
+
+  revision = lane.counts.revision();
+  const auto these = lane.read_these({4, 3}, 1000);
+  REQUIRE(these.value().size() == 2);
+  CHECK_FALSE(these.value()[0]);
+  CHECK(these.value()[1]);
+  CHECK(lane.counts.waiting() == 1);
+  CHECK(lane.counts.revision() > revision);
+  CHECK(spool->state().damaged_messages == 3);
+
+  // The broker may confirm a copy that was sent before the damage.
+  lane.remove_forwarded({4});
+  CHECK(bodies(*spool, "/") == Texts{"c"});
+  CHECK(spool->state().damaged_messages == 2);
+}
+
+TEST_CASE("an upload queue moves no message that was damaged during its upload", "[spool]") {
+  const TestFolder folder;
+  SpooledPublish claim = publish("claim");
+  claim.route = "files";
+  claim.local = LocalPayload{"store", "key", 100, "hash"};
+  { REQUIRE(append(folder.open()->lane("/"), {claim, claim})); }
+  run_sql(folder.config.path + "/messages-1.db", "UPDATE message SET exchange = 'other' WHERE id = 1");
+  const auto spool = folder.open();
+  DiskLane& queue = spool->lane(UploadQueueName{"/", "files"}.text());
+  const auto moved = queue.move_to_lane([](uint64_t id, SpooledPublish& uploaded) {
+    uploaded = publish("uploaded " + std::to_string(id));
+    return true;
+  });
+  CHECK(moved.value().ids == std::vector<uint64_t>{2});
+  CHECK(bodies(*spool, "/") == Texts{"uploaded 2"});
+  CHECK(spool->state().damaged_messages == 1);
 }
 
 TEST_CASE("a damaged file is set aside whole, and the spool goes on", "[spool]") {
