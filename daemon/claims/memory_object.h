@@ -1,14 +1,15 @@
 // A LocalObject whose bytes are in memory.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "daemon/claims/claim_store.h"
+#include "daemon/claims/rereadable_object.h"
 
 namespace bellhop {
 
-class MemoryObject : public LocalObject {
+class MemoryObject : public RereadableObject {
  public:
   explicit MemoryObject(std::shared_ptr<const Buffer> bytes)
       : whole_(bytes.get()), piece_{*bytes, std::move(bytes)} {}
@@ -27,6 +28,14 @@ class MemoryObject : public LocalObject {
             return done(Error{"a read past the object's end"});
           done(Piece{piece.bytes.subspan(offset, count), piece.owner});
         });
+  }
+  Reread rereader() const override {
+    return [piece = piece_](uint64_t offset, uint8_t* into, size_t count) -> Result<size_t> {
+      const Bytes rest = piece.bytes.subspan(std::min<uint64_t>(offset, piece.bytes.size()));
+      count = std::min(count, rest.size());
+      std::copy_n(rest.begin(), count, into);
+      return count;
+    };
   }
 
  private:

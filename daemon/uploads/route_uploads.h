@@ -30,7 +30,7 @@ class RouteUploads {
         : slots(limits.transfers_per_session, limits.small_transfers_per_session) {}
 
     TransferSlots slots;
-    Quota multiparts{1};       // each takes all of a thin link, and scratch space
+    Quota multiparts{1};       // each takes all of a thin link
     uint64_t progress_ms = 0;  // of any upload; the spool's time
   };
   struct Shared {

@@ -77,6 +77,12 @@ std::optional<Result<Piece>> FileObject::read_cached(uint64_t offset, size_t cou
   return Result<Piece>(Piece{*into, into});
 }
 
+Reread FileObject::rereader() const {
+  return [file = file_](uint64_t offset, uint8_t* into, size_t count) {
+    return read_fully(file->get(), offset, into, count);
+  };
+}
+
 void FileObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor> executor,
                       std::function<void(Result<Piece>)> done) {
   const bool is_last = offset + count == size_bytes();

@@ -8,13 +8,13 @@
 #include <optional>
 #include <string>
 
-#include "daemon/claims/claim_store.h"
 #include "daemon/claims/filesystem/filesystem_core.h"
 #include "daemon/claims/filesystem/mapped_piece.h"
+#include "daemon/claims/rereadable_object.h"
 
 namespace bellhop {
 
-class FileObject : public LocalObject {
+class FileObject : public RereadableObject {
  public:
   // Blocking. `verified`: how the file looked before the verified bytes were read (file_identity.h).
   // `xxh128`: their checksum; empty if it is not known.
@@ -33,6 +33,7 @@ class FileObject : public LocalObject {
             std::function<void(Result<Piece>)> done) override;
   void never_map() override { may_map_ = false; }
   std::optional<Result<Piece>> read_cached(uint64_t offset, size_t count) override;
+  Reread rereader() const override;
 
  private:
   Piece take_ahead(size_t count);

@@ -65,9 +65,11 @@ TEST_CASE("a background copy keeps its stored parts through a break of up to an 
   const ExecutorCloser closer(*executor);
   std::optional<CopyResult> result;
   std::string outage;
-  ObjectCopy copy(source, target, claim.key, {claim.size_bytes, claim.xxh128}, executor,
-                  [&result](CopyResult made) { result = std::move(made); });
-  if (in_background) copy.run_in_background([&outage](const std::string& reason) { outage = reason; });
+  const auto watch = std::make_shared<BackgroundWatch>();
+  watch->on_outage = [&outage](const std::string& reason) { outage = reason; };
+  ObjectCopy copy(
+      source, target, claim.key, {claim.size_bytes, claim.xxh128}, executor,
+      [&result](CopyResult made) { result = std::move(made); }, in_background ? watch : nullptr);
   executor->run_until([&result] { return result.has_value(); });
 
   CHECK(result->key.empty() != outlasts);
@@ -104,12 +106,34 @@ TEST_CASE("large copies take turns on a thin link only in the background", "[rem
   size_t ended = 0;
   std::array<std::optional<ObjectCopy>, 2> copies;
   for (auto& copy : copies) {
-    copy.emplace(source, target, claim.key, Expected{claim.size_bytes, claim.xxh128}, executor,
-                 [&ended](const CopyResult&) { ended++; });
-    if (in_background) copy->run_in_background([](const std::string&) {});
+    copy.emplace(
+        source, target, claim.key, Expected{claim.size_bytes, claim.xxh128}, executor,
+        [&ended](const CopyResult&) { ended++; },
+        in_background ? std::make_shared<BackgroundWatch>() : nullptr);
   }
   executor->run_until([&ended] { return ended == 2; });
 
   CHECK(bucket.stored_parts == 2);
   CHECK(at_once == (in_background ? 1 : 2));
+}
+
+TEST_CASE("a background copy fails if its source silently differs from what was verified", "[remote]") {
+  MemoryStore source("local"), target("archive");
+  const Claim claim = put_payload(source, Buffer(1000, 'a')).value();
+  const auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
+  const auto wanted = std::make_shared<FetchWatch>();
+  std::shared_ptr<LocalObject> object;
+  source.fetch(claim.key, {}, wanted, executor, [&object](const FetchResult& got) { object = got.object; });
+  executor->run_until([&object] { return object != nullptr; });
+  REQUIRE(object->in_memory() != nullptr);
+
+  std::optional<CopyResult> result;
+  const ObjectCopy copy(
+      source, target, claim.key, {claim.size_bytes, claim.xxh128}, executor,
+      [&result](CopyResult made) { result = std::move(made); }, std::make_shared<BackgroundWatch>());
+  const_cast<Buffer&>(*object->in_memory())[500] = 'b';  // this store has verified it within the call
+  executor->run_until([&result] { return result.has_value(); });
+  CHECK(result->key.empty());
+  CHECK_THAT(result->failure.reason, ContainsSubstring("changed"));
 }

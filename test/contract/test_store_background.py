@@ -1,0 +1,94 @@
+"""The background uploads of `spool.when: always`, to each kind of bucket."""
+
+import random
+
+import pytest
+
+from support import packing
+from support.always import Always
+from support.backlog import listed, wait_for
+from support.publishing import MIB
+
+SMALL, WHOLE, IN_PARTS = (random.Random(size).randbytes(size) for size in (100_000, 2 * MIB, 8 * MIB + 100_000))
+SIZES = pytest.mark.parametrize("body", [WHOLE, IN_PARTS], ids=["whole", "parts"])
+
+
+@pytest.fixture
+def always(spooling, tmp_path, cloud):
+    def start(env=None, **keys):
+        it = Always(spooling, tmp_path, store=cloud.config(**keys), env={**cloud.env, **(env or {})})
+        it.read_object = cloud.get
+        return it
+    return start
+
+
+def has_payload(cloud, request):
+    return cloud.is_put(request) or cloud.is_part(request)
+
+
+def test_uploads_need_no_scratch_space(always, tmp_path):
+    key = packing.Key.make(tmp_path)
+    it = always(env={"TMPDIR": str(tmp_path / "absent")}, **packing.settings(key))
+    it.key = key
+    bodies = SMALL, WHOLE, packing.orders(MIB) + IN_PARTS
+    it.send(it.files, *bodies)
+    it.expect(it.files, *bodies)
+    it.wait_drained()
+
+
+def meddle_once(it, cloud, meddle):
+    """Calls `meddle` with the local payload when the bucket first sees it, and has that request repeated."""
+    first = [meddle]
+
+    def rule(request):
+        if not has_payload(cloud, request) or not first:
+            return None
+        [name] = it.local()
+        first.pop()(it.path / "local-payloads" / name)
+        return cloud.throttled
+    cloud.proxy.rule = rule
+
+
+def overwrite(path):
+    with open(path, "r+b") as file:
+        file.seek(MIB)
+        file.write(b"other bytes")
+
+
+@SIZES
+def test_a_payload_that_changes_during_its_upload_is_set_aside(always, cloud, body):
+    it, admit = always(), cloud.proxy.admit
+
+    def without_checksum(request):
+        """Some services do not compare it. Azure's is signed, so it has to stay."""
+        if cloud.type != "azure":
+            request.forwarded.pop("content-md5", None)
+        return admit(request)
+    cloud.proxy.admit = without_checksum
+    sent = []
+    cloud.proxy.on_body = lambda request, whole: sent.append(b"other bytes" in whole)
+    meddle_once(it, cloud, overwrite)
+    it.send(it.files, body, b"behind")
+    it.expect(it.files, b"behind")
+    wait_for(it.daemon, set_aside=1, waiting=0)
+    assert "corrupt" in listed(it.daemon, "--set-aside")[0]["reason"]
+    assert not any(sent)
+
+
+def test_a_payload_that_is_removed_during_its_upload_still_arrives_whole(always, cloud):
+    it = always()
+    meddle_once(it, cloud, lambda path: path.unlink())
+    it.send(it.files, WHOLE)
+    it.expect(it.files, WHOLE)
+    it.wait_drained()
+
+
+def test_a_waiting_compressed_payload_gets_the_encryption_that_a_reload_adds(always, cloud, tmp_path):
+    it, body = always(compress="zstd"), packing.orders(MIB)
+    it.key = packing.Key.make(tmp_path)
+    cloud.proxy.rule = lambda request: cloud.denied
+    it.send(it.files, body)
+    it.reload(stores={"claims": cloud.config(**packing.settings(it.key))})
+    cloud.proxy.rule = None
+    assert it.expect(it.files, body)[0].body.endswith(b"~zst~age")
+    it.wait_drained()
