@@ -14,6 +14,8 @@ namespace bellhop {
 SendQueue send_queue_of(int fd) {
   // The kernel's struct tcp_info, as 32-bit words. glibc's version of it ends before tcpi_min_rtt.
   constexpr size_t rtt_word = offsetof(tcp_info, tcpi_rtt) / sizeof(uint32_t), min_rtt_word = 37;
+  constexpr size_t unacked_word = offsetof(tcp_info, tcpi_unacked) / sizeof(uint32_t);
+  constexpr size_t last_ack_word = offsetof(tcp_info, tcpi_last_ack_recv) / sizeof(uint32_t);
   std::array<uint32_t, min_rtt_word + 1> info{};
   socklen_t info_bytes = sizeof info;
   int queued_bytes = 0;
@@ -22,6 +24,7 @@ SendQueue send_queue_of(int fd) {
   if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, info.data(), &info_bytes) == 0 && info[min_rtt_word] != 0) {
     queue.round_trip_us = info[rtt_word];
     queue.round_trip_us_min = info[min_rtt_word];
+    if (info[unacked_word] != 0) queue.unanswered_ms = info[last_ack_word];
   }
   return queue;
 }

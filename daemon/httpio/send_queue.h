@@ -11,6 +11,9 @@ struct SendQueue {
   uint64_t unacknowledged_bytes = 0;  // sent or not
   uint32_t round_trip_us = 0;         // smoothed
   uint32_t round_trip_us_min = 0;
+  // While packets are under way, the time since the other side's last acknowledgement. A side that only has
+  // no room is sent no packets.
+  uint32_t unanswered_ms = 0;
 };
 
 SendQueue send_queue_of(int fd);

@@ -1,6 +1,7 @@
 """The background uploads of `spool.when: always`, to each kind of bucket."""
 
 import random
+import time
 
 import pytest
 
@@ -8,6 +9,7 @@ from support import packing
 from support.always import Always
 from support.backlog import listed, wait_for
 from support.publishing import MIB
+from support.s3_proxy import Delay
 
 SMALL, WHOLE, IN_PARTS = (random.Random(size).randbytes(size) for size in (100_000, 2 * MIB, 8 * MIB + 100_000))
 SIZES = pytest.mark.parametrize("body", [WHOLE, IN_PARTS], ids=["whole", "parts"])
@@ -92,3 +94,18 @@ def test_a_waiting_compressed_payload_gets_the_encryption_that_a_reload_adds(alw
     cloud.proxy.rule = None
     assert it.expect(it.files, body)[0].body.endswith(b"~zst~age")
     it.wait_drained()
+
+
+def test_an_upload_that_stands_still_beyond_the_timeout_is_sent_once(always, cloud):
+    it = always(timeout="1s")
+
+    def buffering(request):
+        """Takes a part only after a while, as a full buffer does, and answers a whole payload late."""
+        if cloud.is_part(request):
+            time.sleep(2.5)
+        return Delay(1.5) if cloud.is_put(request) else None
+    cloud.proxy.rule = buffering
+    it.send(it.files, SMALL, IN_PARTS)
+    it.expect(it.files, SMALL, IN_PARTS)
+    sizes = [int(each.headers["content-length"]) for each in cloud.proxy.requests if has_payload(cloud, each)]
+    assert sum(sizes) == len(SMALL) + len(IN_PARTS)

@@ -199,3 +199,10 @@ TEST_CASE_METHOD(RepeatRig, "throttling is free until the timeout, or until no w
   CHECK(network->now_ms() <= free_ms + 1200);
   CHECK(failures == 1);
 }
+
+TEST_CASE_METHOD(RepeatRig, "a background write is never repeated early", "[remote]") {
+  warm_up(30);
+  start()->is_in_background = true;
+  network->pass(29000);
+  CHECK(network->attempts == 1);
+}
