@@ -2,7 +2,7 @@
 //
 //   read ahead ─► copy to the real store ─► uploaded ─► moved, with those behind it ─► the file is removed
 //                   │ the store fails: again, one at a time, until spool.max_age
-//                   └ the file is missing or corrupt, or a reload has removed the store: set aside
+//                   └ the file is missing, corrupt or too large, or a reload has removed the store: set aside
 //
 // A crash between the upload and the move leaves an object for the store's retention, but repeats no message.
 // One thread (the uploader's).
@@ -63,7 +63,8 @@ class RouteUploads {
     std::shared_ptr<ClaimStore> target;
     TransferSlot slot;
     QuotaShare multipart;
-    std::unique_ptr<ObjectCopy> copy;
+    std::shared_ptr<BackgroundWatch> watch = std::make_shared<BackgroundWatch>();
+    std::unique_ptr<ObjectCopy> copy{};
   };
   struct Job {
     LocalPayload payload;

@@ -7,9 +7,10 @@ import pytest
 
 from support import packing
 from support.always import Always
-from support.backlog import listed, wait_for
+from support.backlog import command, listed, wait_for
 from support.publishing import MIB
-from support.s3_proxy import Delay
+from support.rabbitmq import wait_until
+from support.s3_proxy import Delay, Reply
 
 SMALL, WHOLE, IN_PARTS = (random.Random(size).randbytes(size) for size in (100_000, 2 * MIB, 8 * MIB + 100_000))
 SIZES = pytest.mark.parametrize("body", [WHOLE, IN_PARTS], ids=["whole", "parts"])
@@ -109,3 +110,45 @@ def test_an_upload_that_stands_still_beyond_the_timeout_is_sent_once(always, clo
     it.expect(it.files, SMALL, IN_PARTS)
     sizes = [int(each.headers["content-length"]) for each in cloud.proxy.requests if has_payload(cloud, each)]
     assert sum(sizes) == len(SMALL) + len(IN_PARTS)
+
+
+def asks_first(request):
+    return "Expect" in request.raw_names
+
+
+@pytest.mark.parametrize("refusal", ["denied", "throttled"])
+def test_a_repeat_asks_before_it_sends_its_body(always, cloud, refusal):
+    it = always()
+    cloud.proxy.rule = lambda request: getattr(cloud, refusal)
+    it.send(it.files, SMALL)
+    wait_until(lambda: len(cloud.proxy.seen("PUT")) >= 3, what="two repeats")
+    cloud.proxy.rule = None
+    it.expect(it.files, SMALL)
+    first, *repeats = cloud.proxy.seen("PUT")
+    assert not asks_first(first)
+    assert all(asks_first(each) and "expect" not in each.headers["authorization"] for each in repeats)
+    it.send(it.files, SMALL)
+    it.expect(it.files, SMALL)
+    assert not asks_first(cloud.proxy.seen("PUT")[-1])
+
+
+def test_a_proxy_that_refuses_the_question_still_gets_the_payload(always, cloud):
+    it, failures = always(), [cloud.throttled]
+    cloud.proxy.rule = lambda request: Reply(417) if asks_first(request) else failures and failures.pop()
+    it.send(it.files, SMALL)
+    it.expect(it.files, SMALL)
+    assert [asks_first(each) for each in cloud.proxy.seen("PUT")] == [False, True, False]
+
+
+@SIZES
+def test_a_payload_that_is_too_large_is_set_aside_until_a_retry(always, cloud, body):
+    it = always()
+    cloud.proxy.rule = lambda request: Reply(413) if int(request.headers.get("content-length", 0)) > MIB else None
+    it.send(it.files, body, SMALL)
+    it.expect(it.files, SMALL)
+    wait_for(it.daemon, set_aside=1, waiting=0)
+    assert "413" in listed(it.daemon, "--set-aside")[0]["reason"]
+    cloud.proxy.rule = None
+    command(it.daemon, "retry")
+    it.expect(it.files, body)
+    it.wait_drained()
