@@ -76,6 +76,19 @@ TEST_CASE("a batch that does not fit is refused whole", "[spool]") {
   CHECK_FALSE(spool->is_nearly_full());
 }
 
+TEST_CASE("only with spool.when: always does a spool of 80 % have room again", "[spool]") {
+  const bool is_always = GENERATE(false, true);
+  TestFolder folder;
+  folder.config.max_bytes = 10'000;
+  const auto spool = folder.open();
+  spool->set_always(is_always);
+  REQUIRE(append(spool->lane("/"), {publish(std::string(1000, 'x')), publish(std::string(8000, 'x'))}));
+  CHECK(spool->is_nearly_full());
+  spool->lane("/").remove_forwarded({SpoolAdmin(*spool).list({}, 0, 1).value()[0].id});
+  CHECK(bodies(*spool, "/").size() == 1);
+  CHECK(spool->is_nearly_full() == !is_always);
+}
+
 TEST_CASE("threads that append at the same time each keep their order", "[spool]") {
   const TestFolder folder;
   const auto spool = folder.open();
