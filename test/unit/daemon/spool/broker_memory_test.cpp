@@ -27,7 +27,7 @@ struct Facts : Spool {
   BrokerMemory memory{*this};
 };
 
-constexpr uint8_t passive = 1, durable = 2;
+constexpr uint8_t passive = 1, durable = 2, auto_delete = 8;
 
 proto::TopologyMethod queue(size_t number, uint8_t bits = 0) {
   return topology(queue_declare, {std::to_string(number)}, bits);
@@ -61,6 +61,26 @@ TEST_CASE_METHOD(Facts, "the least recently used declaration makes room", "[brok
   BrokerMemory later(*this);
   for (size_t number = 0; number <= most; ++number)
     CHECK(later.was_accepted("/", queue(number)) == (number != 1));
+}
+
+TEST_CASE_METHOD(Facts, "auto-delete queues make room first, with their bindings", "[broker_memory]") {
+  constexpr size_t most = DeclarationList::count_max;
+  const auto binding = [](size_t number) { return topology(queue_bind, {std::to_string(number), "e", "k"}); };
+  // In a full memory, the first of them has to take the places of two lasting declarations.
+  const size_t lasting = GENERATE(most - 6, most - 1), lost = lasting == most - 1 ? 2 : 0;
+  for (size_t number = 0; number < lasting; ++number) memory.note_accepted("/", queue(number, durable));
+  memory.note_accepted("/", queue(9, passive | auto_delete));
+  for (size_t number = most; number < most + 20; ++number) {
+    memory.note_accepted("/", queue(number, auto_delete));
+    memory.note_accepted("/", binding(number));
+  }
+  BrokerMemory later(*this);
+  for (size_t number = 0; number < lasting; ++number)
+    CHECK(later.was_accepted("/", queue(number, durable)) == (number >= lost));
+  for (const size_t number : {most, most + 19}) {
+    CHECK(later.was_accepted("/", queue(number, auto_delete)) == (number != most));
+    CHECK(later.was_accepted("/", binding(number)) == (number != most));
+  }
 }
 
 TEST_CASE_METHOD(Facts, "what is deleted is neither accepted nor required", "[broker_memory]") {
