@@ -37,6 +37,11 @@ Lockout::Cause Lockout::cause() const {
   return {refused_.empty() ? "" : "the broker refuses bellhop's login", refused_};
 }
 
+bool Lockout::is_refused() const {
+  const std::lock_guard lock(mutex_);
+  return !refused_.empty();
+}
+
 bool Lockout::take_check() {
   const std::lock_guard lock(mutex_);
   return std::exchange(is_suspected_, false) || !unreachable_.empty() || !refused_.empty();

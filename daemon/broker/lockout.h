@@ -27,6 +27,8 @@ class Lockout {
   void clear();
 
   Cause cause() const;
+  // The broker's last answer to the configuration's login was a refusal.
+  bool is_refused() const;
   // Whether to try a connection now. A suspicion counts once.
   bool take_check();
 

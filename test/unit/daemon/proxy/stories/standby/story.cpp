@@ -2,6 +2,7 @@
 #include "test/unit/daemon/proxy/stories/standby/story.h"
 
 #include "daemon/base/epoch.h"
+#include "daemon/broker/lockout.h"
 #include "test/unit/daemon/proxy/stories/standby/forwarder.h"
 #include "test/unit/daemon/proxy/stories/standby/service.h"
 
@@ -15,6 +16,7 @@ class StandbyStory {
   explicit StandbyStory(uint64_t seed) : clock(seed) {
     ledger_.is_always = seed >= always_range_first_seed;
     simulated_epoch_ms = &clock.now_ms;
+    lockout().clear();  // it is the process's, and an earlier story may have ended with a refused login
     choose_setting();
     choose_incidents();
     choose_services();
