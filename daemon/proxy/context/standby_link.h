@@ -21,7 +21,7 @@ struct PublishTerms {
   std::string key{};
   std::string route{};                    // as SpooledPublish::route
   std::unique_ptr<LocalPayload> local{};  // not null: `store` is Shared::local_payloads
-  QuotaShare room{};                      // which the spool has reserved for that
+  QuotaShare room{};                      // which the spool has reserved for the publish
 };
 
 struct StandbyLink {

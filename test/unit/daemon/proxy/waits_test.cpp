@@ -218,6 +218,71 @@ void wait_for_spool_room() {
   CHECK(publish_wait(rig) == none);
 }
 
+// It has no room until the test gives it some.
+struct FullSpool : EmptySpool {
+  Result<QuotaShare> reserve_payload(uint64_t bytes) override {
+    if (QuotaShare share(room, bytes); share) return share;
+    return Error{spool_is_full};
+  }
+  QuotaShare reserve_message(uint64_t bytes) override { return {room, bytes}; }
+  bool expects_room(RoomFor /*kind*/, uint64_t bytes) const override {
+    return makes_progress && bytes < 1000;
+  }
+  Quota room{0};
+  bool makes_progress = true;
+};
+
+struct FullSpoolRig : Rig {
+  explicit FullSpoolRig(const std::string& when = "always") {
+    // A route may spool only if its store outlasts bellhop.
+    config::Loaded loaded = config::load_text(
+        "broker: { url: 'amqp://user:secret@localhost', heartbeat: 0 }\n"
+        "stores: { first: { type: filesystem, path: /nowhere/claims } }\n"
+        "routes: [{ name: r, durability: spool }]\nspool: { path: /nowhere/spool, when: " +
+            when + " }\n" + no_fallback,
+        "test");
+    REQUIRE(loaded.errors == std::vector<std::string>{});
+    config = std::make_shared<const config::Config>(std::move(loaded.config));
+    shared.current.set(snapshot_of(config, {first}));
+    spool->on_append = [](const EmptySpool::Appended&) {};
+    shared.spool = spool;
+    shared.local_payloads = second;
+    new_session();
+    open();
+  }
+  const std::shared_ptr<FullSpool> spool = std::make_shared<FullSpool>();
+};
+
+void wait_for_full_spool() {
+  const std::vector<std::function<void(FullSpoolRig&)>> endings{
+      [](FullSpoolRig& rig) { rig.spool->room.set_bytes_max(1000); },
+      [](FullSpoolRig& rig) { rig.spool->makes_progress = false; },
+      [](FullSpoolRig& rig) { rig.shared.drain.is_late = true; }};
+  for (const auto& end : endings) {
+    for (const Buffer& frames : {small(), large(), publish(1, "", "q", "")}) {
+      FullSpoolRig rig;
+      rig.client(frames);
+      CHECK(publish_wait(rig) == spool_full);
+      end(rig);
+      rig.wait_ms(rule_of(spool_full).poll_ms);
+      CHECK(publish_wait(rig) != spool_full);
+      CHECK((rig.spool->room.used_bytes() != 0) == (rig.spool->room.bytes_max() != 0));
+    }
+  }
+  for (const Buffer& frames : {small(2), large(2)}) {
+    FullSpoolRig outage("outage"), confirming;
+    outage.open(2);
+    confirming.open_with_confirms(2);
+    CHECK(Offered(outage, frames).wait() == none);
+    CHECK(Offered(confirming, frames).wait() == none);
+  }
+  FullSpoolRig interleaving;
+  interleaving.spool->room.set_bytes_max(995);
+  interleaving.open(2);
+  interleaving.client(begun("", 995));
+  CHECK(Offered(interleaving, large(2)).wait() == none);
+}
+
 // --- a publish is queued ---
 
 void wait_for_arrival_and_upload() {
@@ -483,6 +548,7 @@ const std::map<WaitReason, void (*)()> stories{
     {memory_budget, wait_for_memory_budget},
     {broker_full, wait_for_broker_socket},
     {spool_room, wait_for_spool_room},
+    {spool_full, wait_for_full_spool},
     {arriving, wait_for_arrival_and_upload},
     {upload, wait_for_arrival_and_upload},
     {fallback, wait_for_fallback},

@@ -89,6 +89,36 @@ TEST_CASE("only with spool.when: always does a spool of 80 % have room again", "
   CHECK(spool->is_nearly_full() == !is_always);
 }
 
+TEST_CASE("messages are reserved up to 90 %, and room is expected only for what could fit", "[spool]") {
+  using enum Spool::RoomFor;
+  TestFolder folder;
+  folder.config.max_bytes = 10'000;
+  const auto spool = folder.open();
+  DiskLane& lane = spool->lane("/");
+  {
+    const QuotaShare first = spool->reserve_message(8900);
+    CHECK_FALSE(spool->reserve_message(1101));
+    const QuotaShare second = spool->reserve_message(100);
+    CHECK((first && second));
+    CHECK_FALSE(spool->reserve_message(1));
+    CHECK(spool->expects_room(message, 1));
+  }
+  REQUIRE(append(lane, {publish(std::string(4500, 'x')), publish(std::string(4500, 'x'))}));
+  CHECK_FALSE(spool->reserve_message(1));
+  CHECK((spool->expects_room(message, 10'000) && !spool->expects_room(message, 10'001)));
+  CHECK((spool->expects_room(payload, 8000) && !spool->expects_room(payload, 8001)));
+
+  const auto set_aside_first = [&lane] {
+    lane.set_aside(lane.read_waiting(0, 1, 1).value().at(0).id, SetAside::refused, "refused");
+    REQUIRE(append(lane, {publish("")}));  // it is answered behind that change
+  };
+  set_aside_first();
+  CHECK((spool->expects_room(message, 5000) && !spool->expects_room(message, 5500)));
+  CHECK((spool->expects_room(payload, 3000) && !spool->expects_room(payload, 3500)));
+  set_aside_first();
+  CHECK(spool->reserve_message(100));  // no wait would bring the spool below 90 %
+}
+
 TEST_CASE("threads that append at the same time each keep their order", "[spool]") {
   const TestFolder folder;
   const auto spool = folder.open();
