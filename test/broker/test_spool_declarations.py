@@ -202,6 +202,7 @@ def test_messages_that_look_alike_do_not_wait_for_each_others_confirms(spooling,
     up.client.close()
     it.broker_returns()
     first = it.take(1, name())
+    wait_until(lambda: state(it.daemon)["forwarded"], what="the first confirm")  # the first of a kind goes alone
     it.proxy.stall("down")
     assert [each.body for each in first + it.take(3, name())] == numbered(4)
     it.proxy.resume()

@@ -146,8 +146,10 @@ def test_deleted_exchanges_among_ten_hold_up_the_others_for_five_minutes_in_all(
     daemon.wait_log("spool waits for an exchange")
     wait_for(daemon, forwarded=3, set_aside=0)
     host.pass_time(301)
-    wait_for(daemon, waiting=0, set_aside=40 * len(deleted))
+    wait_for(daemon, waiting=40 * len(deleted), set_aside=0)
     assert bodies(direct, queue) == [body for body in numbered(400) if int(body) % 10 not in deleted]
+    host.pass_time(301)
+    wait_for(daemon, waiting=0, set_aside=40 * len(deleted))
     assert reasons(daemon) == {"no_exchange": 40 * len(deleted)}
     assert "404 NOT_FOUND" in listed(daemon)[0]["reason"]
 
@@ -173,13 +175,18 @@ def test_a_full_queue_holds_up_no_other_and_retry_delivers_the_rest(start, direc
     assert first + bodies(direct, full) == numbered(6)
 
 
-def test_more_refused_messages_than_bellhop_holds_stop_the_others_for_five_minutes_at_most(start, direct, queue, name, host):
+def test_too_many_refused_addresses_stop_the_others_for_five_minutes_at_most(start, direct, queue, name, host):
     full = direct.declare(name("full"), durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
-    daemon = start([message(full, b"x")] * 10_600 + [message(queue, b"good")])
+    direct.call("queue.bind", queue=full, exchange="amq.topic", routing_key=name("key") + ".*")
+    refused = [message(f"{name('key')}.{number}", b"x", exchange="amq.topic") for number in range(10_600)]
+    daemon = start([*refused, message(queue, b"good")])
     daemon.wait_log("spool waits for refused messages", timeout=240)
+    assert direct.count(queue) == 0
     host.pass_time(301)
     assert direct.get_wait(queue, timeout=240).body == b"good"
-    wait_for(daemon, waiting=0, set_aside=10_600)
+    host.pass_time(301)  # for the lines that have begun since
+    wait_until(lambda: state(daemon)["waiting"] == 0, 240, "an empty spool", pause_s=0.2)
+    assert reasons(daemon) == {"nacked": 10_600}
 
 
 def test_of_messages_that_look_alike_the_returned_one_is_set_aside(start, direct, queue, name, host):

@@ -5,15 +5,19 @@ import time
 import pytest
 
 from support.backlog import state, wait_for
+from support.bellhop import short_waits
 from support.rabbitmq import wait_until
 from support.spool import MARK
+from support.spool_host import Host
 
 ALL = {"routes": [{"name": "all", "durability": "spool"}]}
+GRACE_S = 140  # so long that only pass_time() ends it
 
 
 @pytest.mark.parametrize("refusal", ["returned", "nacked", "stray"])
-def test_a_message_that_waits_for_another_attempt_keeps_nobody_behind_the_spool(spooling, name, refusal):
-    it = spooling(ALL)
+def test_a_refused_message_keeps_publishers_behind_the_spool_only_during_the_grace(spooling, name, tmp_path, refusal):
+    host = Host(tmp_path)
+    it = spooling(ALL, env={**host.env, **short_waits(stray=GRACE_S * 1000)})
     full = it.direct.declare(name("full"), durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
     up = it.publisher()
     it.broker_leaves()
@@ -22,16 +26,28 @@ def test_a_message_that_waits_for_another_attempt_keeps_nobody_behind_the_spool(
     up.channel.confirms(2)
     it.broker_returns()
     wait_for(it.daemon, waiting=1, forwarded=1)
+    up.channel.publish("", it.queue, b"during the grace")
+    up.channel.expect("basic.ack")
+    wait_for(it.daemon, waiting=1, forwarded=2)
+
+    host.pass_time(GRACE_S)
+    waiting = 0 if refusal == "stray" else 1
+    wait_for(it.daemon, waiting=waiting, discarded=1 - waiting)
+    assert all(MARK in each.headers for each in it.take(2))
+
+    def goes_to_the_broker():
+        up.channel.publish("", it.queue, b"probe")
+        up.channel.expect("basic.ack")
+        return MARK not in (it.take(1)[0].properties.get("headers") or {})
+    wait_until(goes_to_the_broker, what="a publish that passes the spool by")
+    appended = state(it.daemon)["appended"]
 
     up.channel.publish("", name("none"), b"new", mandatory=True)
     assert up.channel.expect("basic.return").body == b"new"
     up.channel.expect("basic.ack")
     up.channel.publish("", full, b"new")
     up.channel.expect("basic.nack")
-    up.channel.publish("", it.queue, b"new")
-    up.channel.expect("basic.ack")
-    assert [MARK in (each.properties.get("headers") or {}) for each in it.take(2)] == [True, False]
-    assert (state(it.daemon)["waiting"], state(it.daemon)["appended"]) == (1, 2)
+    assert (state(it.daemon)["waiting"], state(it.daemon)["appended"]) == (waiting, appended)
     it.broker_leaves()  # or the stop would wait for the refused message
 
 

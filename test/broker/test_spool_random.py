@@ -42,6 +42,14 @@ class Visit:
         self.client = amqp.connect(it.daemon.socket, frame_max=8192)
 
     def run(self):
+        try:
+            self.play()
+        except amqp.SocketClosed:
+            # A publisher without confirms has its socket closed right behind the connection.close, so a write can fail.
+            while True:
+                self.hear(self.client.next_event(), answers=False)
+
+    def play(self):
         for _ in range(self.dice.randrange(150)):
             self.step(self.dice.randint(1, 3))
         if self.dice.random() < 0.3:

@@ -41,7 +41,7 @@ def test_they_are_counted_and_logged_if_no_queue_comes(daemon, host, name):
     wait_for(daemon, waiting=3, forwarded=1)
     host.pass_time(31)
     wait_for(daemon, waiting=0, set_aside=0, forwarded=4, discarded=3)
-    daemon.wait_log(f"spooled messages reach no queue.* routing_key={name('late')} messages=3")
+    daemon.wait_log(f"spooled messages reach no queue.* routing_key={name('late')}")
     assert Admin(daemon.admin_socket).metrics()["bellhop_spool_discarded_total", ""] == 3
     assert "4 forwarded, of which 3 reached no queue" in run_cli("status", "--config", daemon.config_path).stdout
 
