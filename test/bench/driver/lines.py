@@ -31,6 +31,7 @@ from .neighbour import n1
 from .network_mounts import d1
 from .packing import c5
 from .pipelines import q1, q2
+from .refused_messages import s7, s8
 from .report import line, number, ratio_line, verdict
 from .runs import q3
 from .services import Bellhop, HAProxy, bellhop_with_store
@@ -354,7 +355,7 @@ def idle_mib(bench, proxy):
 
 LINES = {"A1": a1, "A2": a2, "A3": a3, "D1": d1, "C7": c7, "C8": c8, "C9": c9, "C10": c10, "C12": c12, "cloud": cloud,
          "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6, "E1": e1, "F1": f1, "F2": f2, "N1": n1,
-         "S1": s1, "S2": s2, "S3": s3, "S6": s6,
+         "S1": s1, "S2": s2, "S3": s3, "S6": s6, "S7": s7, "S8": s8,
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5, "O1": o1,
          "C11": c11, "L1": l1, "memory": memory, "single": single, "S4": s4, "S5": s5,
