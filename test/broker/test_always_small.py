@@ -1,5 +1,5 @@
 """With `spool.when: always`, small messages are confirmed from the disk, and no request waits long for the broker.
-s3/test_bad_link.py has the broker's alarm."""
+test_always_alarm.py has the broker's alarm."""
 
 import functools
 

@@ -20,6 +20,7 @@ import pika
 from support import amqp, http, packing
 from support.admin import Admin
 from support.always import files_with, local_payloads, route
+from support.backlog import listed
 from support.bellhop import ROOT
 from support.claims import CLAIM
 from support.disk_steps import DiskSteps
@@ -30,7 +31,9 @@ import pika_unix  # noqa: E402
 
 logging.getLogger("pika").setLevel(logging.CRITICAL)  # it logs a traceback for each kill
 
-EVENTS, FILES = "events", "files"
+EVENTS, FILES, FULL = "events", "files", "full"
+# The exchange, the routing key and `mandatory` of what a misbehaving service publishes, and the broker never takes.
+MISTAKES = [("missing", "key", False), ("", FULL, False), ("amq.topic", "nobody", True)]
 SECRET = b"the text of an attachment"
 
 
@@ -64,6 +67,9 @@ class Pika:
         self.connected_at = None
 
     def send(self, queue, message_id, body):
+        return self.publish(queue, "", queue, body, message_id)
+
+    def publish(self, queue, exchange, routing_key, body, message_id=None, mandatory=False):
         try:
             if self.connection is None:
                 self.connected_at = time.monotonic()
@@ -72,7 +78,8 @@ class Pika:
                 self.channel = self.connection.channel()
                 self.channel.confirm_delivery()
                 self.channel.queue_declare(queue, durable=True)
-            self.channel.basic_publish("", queue, body, pika.BasicProperties(message_id=message_id, delivery_mode=2))
+            properties = pika.BasicProperties(message_id=message_id, delivery_mode=2)
+            self.channel.basic_publish(exchange, routing_key, body, properties, mandatory)
         except pika.exceptions.NackError:
             return "refused"
         except (pika.exceptions.AMQPError, OSError):
@@ -120,6 +127,7 @@ class Site:
         for queue in (EVENTS, FILES):
             self.reader.declare(queue, durable=True)
             self.reader.call("basic.consume", queue=queue, no_ack=True)
+        self.reader.declare(FULL, durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
         store = bucket.store(endpoint=f"http://{link.across(bucket.port)}", **packing.settings(self.key, reads=False))
         self.config = {"broker": {"url": f"amqp://{link.across(node.port)}", "username": "guest", "password": "guest"},
                        "stores": {"archive": store}, "http": {"enabled": True, "publish": [""]},
@@ -129,6 +137,7 @@ class Site:
             self.daemon = bellhop(self.config, env={**self.steps.env, "TMPDIR": str(self.scratch)})
         self.admin = Admin(self.daemon.admin_socket)
         self.publishes, self.arrivals, self.damaged = {}, [], []
+        self.mistakes = []  # the outcome of each
         self.restarts = []  # [from, to]
         self.unready, self.errors = [], []  # (time, reason) of each probe that failed, and each error of `status`
         self.files_route, self.attaching = FILES, threading.Lock()
@@ -148,19 +157,25 @@ class Site:
         client.rest()
         return its.outcome
 
+    def make_mistake(self, client):
+        exchange, routing_key, mandatory = MISTAKES[len(self.mistakes) % len(MISTAKES)]
+        self.mistakes.append(client.publish(EVENTS, exchange, routing_key, b"a mistake", mandatory=mandatory))
+
     def attach(self, size, kind=Pika):
         with self.attaching, contextlib.closing(kind(self.daemon.socket)) as client:
             return self.publish(client, FILES, size)
 
     @contextlib.contextmanager
     def publishing(self, attachment_bytes, attachment_s):
-        """Ten events a second, and an attachment at the start of each period."""
+        """Ten events and three mistakes a second, and an attachment at the start of each period."""
         socket, kinds = self.daemon.socket, itertools.cycle([Pika, Curl])
         clients = {Pika(socket): 1 / 6, Pika(socket, declares=True): 1 / 2, Curl(socket): 1 / 2}
         events = [(period_s, lambda each=each: self.publish(each, EVENTS, 300)) for each, period_s in clients.items()]
-        with repeating(*events, (attachment_s, lambda: self.attach(attachment_bytes, next(kinds)))):
+        mistaken = Pika(socket)
+        with repeating(*events, (1 / 3, lambda: self.make_mistake(mistaken)),
+                       (attachment_s, lambda: self.attach(attachment_bytes, next(kinds)))):
             yield
-        for each in clients:
+        for each in *clients, mistaken:
             each.close()
 
     def wait_for_events(self, count):
@@ -198,7 +213,15 @@ class Site:
             return self.unready.append((began, repr(error)))
         if ready.status != 200:
             self.unready.append((began, ready.body))
-        self.errors += [(began, json.dumps(each)) for each in problems if each["severity"] != "warning"]
+        # Mistakes are set aside after five minutes. spooled() shows whether a good message is among them.
+        self.errors += [(began, json.dumps(each)) for each in problems
+                        if each["severity"] != "warning" and each["kind"] != "set aside"]
+
+    def spooled(self):
+        """The numbers of good messages and of mistakes that wait or are set aside."""
+        addresses = {each[:2] for each in MISTAKES}
+        are_mistakes = [(each["exchange"], each["routing_key"]) in addresses for each in listed(self.daemon)]
+        return are_mistakes.count(False), are_mistakes.count(True)
 
     def local(self):
         return local_payloads(self.spool)
@@ -239,6 +262,7 @@ class Site:
                 "repeated": len(self.arrivals) - len(set(self.arrivals)), "out of order": out_of_order,
                 "refused events": sum(each.outcome != "confirmed" for each in events),
                 "refused attachments": sum(each.outcome != "confirmed" for each in steady if each.route != EVENTS),
+                "mistakes": self.mistakes.count("confirmed"),
                 "slowest event, s": round(max(each.ended - each.began for each in events), 2)}
 
 

@@ -1,4 +1,5 @@
 """A site with `spool.when: always`, whose one link of 2 Mbit/s carries the broker and an encrypting bucket.
+One of its services publishes only what the broker never takes.
 
 long/bad_link plays the whole scenario, with MinIO if that is installed. long/short/bad_link plays the same incidents
 with shorter times and smaller attachments, and leaves out the bound on a confirm's time."""
@@ -11,9 +12,8 @@ import time
 import pytest
 
 from bad_link_site import FILES, SECRET, Site, routes
-from support import amqp, http
-from support.always import LARGE, Always
-from support.backlog import numbered, state
+from support import amqp
+from support.backlog import command, state
 from support.old_programs import program_of
 from support.rabbitmq import wait_until
 from support.s3 import S3rver
@@ -28,20 +28,6 @@ else:
 KBIT = 2000
 UPLOAD_S = ATTACHMENT_BYTES / (KBIT * 125)
 EXTRA_BYTES = max(ATTACHMENT_BYTES // 5, 200_000)  # of an attachment that an incident needs
-
-
-def test_a_publisher_is_confirmed_during_an_alarm(spooling, own_rabbit, tmp_path):
-    it = Always(spooling, tmp_path, {"http": {"enabled": True, "publish": [""]}})
-    own_rabbit.block()
-    try:
-        it.send(it.events, *numbered(20), LARGE)
-        assert http.Door(it.daemon.socket).post(f"/v1/queues/{it.events}", b"by http").status == 202
-        it.up.client.channel().declare(it.events, durable=True)
-        assert state(it.daemon)["waiting"] == 22
-    finally:
-        own_rabbit.unblock()
-    it.expect(it.events, *numbered(20), LARGE, b"by http")
-    it.wait_drained()
 
 
 def publish_for(site, seconds):
@@ -117,7 +103,7 @@ def play(site):
         publish_for(site, UPLOAD_S / 8)
         with site.link.silent():
             publish_for(site, SILENT_S)
-        wait_until(lambda: state(site.daemon)["waiting"] <= len(site.local()) + 10, 300, "the events' backlog to end")
+        wait_until(lambda: site.spooled()[0] <= len(site.local()) + 10, 120, "the events' backlog to end", pause_s=0.5)
         site.node.block()
         publish_for(site, ALARM_S)
         site.node.unblock()
@@ -126,7 +112,7 @@ def play(site):
             site.start()
         rename_the_attachments_route(site)
         fill_the_spool(site)
-    wait_until(lambda: state(site.daemon)["waiting"] == 0, 60 + 8 * UPLOAD_S, "an empty spool", pause_s=0.5)
+    wait_until(lambda: site.spooled()[0] == 0, 60 + 8 * UPLOAD_S, "a spool with only mistakes", pause_s=0.5)
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can shape a link")
@@ -142,7 +128,10 @@ def test_every_confirmed_message_arrives_and_no_event_waits(bellhop, own_rabbit,
         print(type(bucket).__name__, counts, f"{link.carried_bytes('up')} bytes went up the link")
         assert [counts[each] for each in ("lost", "damaged", "out of order", "refused events")] == [0] * 4, counts
         assert not FULL_SIZE or counts["slowest event, s"] <= 3, counts
-        assert (state(site.daemon)["set_aside"], site.local()) == (0, [])
+        good, mistakes = site.spooled()
+        assert (good, site.local()) == (0, [])
+        assert 0 < counts["mistakes"] <= mistakes <= len(site.mistakes)
+        command(site.daemon, "drop", "--waiting")
         site.daemon.sigterm()
         assert site.daemon.wait() == 0
         if FULL_SIZE:
