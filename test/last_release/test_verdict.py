@@ -6,7 +6,7 @@ import sys
 
 import pytest
 from release import Entry, Release, divide
-from verdict import problems, read_corrected, read_waits, results_in
+from verdict import Result, problems, read_corrected, read_errors, read_waits, results_in
 
 SOURCE = """
 import pytest
@@ -73,6 +73,15 @@ def test_a_shorter_wait_excuses_no_failure(results):
 def test_a_shorter_wait_needs_a_test_a_value_and_a_reason(line, says):
     with pytest.raises(ValueError, match=f":1: .*{says}"):
         read_waits(line, ["a::test_good"])
+
+
+@pytest.mark.parametrize("outcome, errors, count", [
+    ("passed", [], 0), ("failed", ["SocketClosed"], 0), ("failed", ["AssertionError"], 1),
+    ("failed", ["SocketClosed", "AssertionError"], 1), ("failed", [], 1)])
+def test_a_matter_of_timing_excuses_only_its_exception(outcome, errors, count):
+    text, tests = "a::test_race  timing: SocketClosed it expected a loss", ["a::test_race"]
+    result = Result("a::test_race", outcome, "\n".join(f"support/amqp.py:7: {each}" for each in errors))
+    assert len(list(problems([result], read_corrected(text, tests), read_errors(text, tests)))) == count
 
 
 def test_only_the_listed_test_gets_its_shorter_wait():
