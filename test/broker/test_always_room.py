@@ -79,6 +79,17 @@ def test_the_wait_ends_when_the_spool_makes_no_progress(always):
         assert "the spool is full" in channel.expect_close(541).reply_text
 
 
+def test_nobody_waits_for_the_room_of_refused_messages(always):
+    it = always({"spool": SMALL_SPOOL, "limits": {"drain_timeout": "2s"}}, env=short_waits(spool_progress=3_600_000))
+    full = it.direct.declare(f"{it.events}.full", durable=True,
+                             arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    it.send(full, *(body_of(10_000, number) for number in range(94)))
+    assert state(it.daemon)["bytes"] > 0.9 * 2**20
+    with ThreadPoolExecutor(1) as pool:
+        flood(pool, it, it.events, [b"one", b"two"])
+    it.expect(it.events, b"one", b"two")
+
+
 def test_a_payload_that_can_never_fit_is_refused_at_once(always):
     it = always({"spool": SMALL_SPOOL})
     lose(it.store)

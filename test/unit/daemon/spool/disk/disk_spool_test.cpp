@@ -107,6 +107,11 @@ TEST_CASE("messages are reserved up to 90 %, and room is expected only for what 
   CHECK_FALSE(spool->reserve_message(1));
   CHECK((spool->expects_room(message, 10'000) && !spool->expects_room(message, 10'001)));
   CHECK((spool->expects_room(payload, 8000) && !spool->expects_room(payload, 8001)));
+  for (const uint64_t other_bytes : {uint64_t{999}, uint64_t{1000}}) {
+    lane.counts.note_refused_bytes(lane.counts.waiting_bytes() - other_bytes);
+    CHECK(static_cast<bool>(spool->reserve_message(1)) == (other_bytes < 1000));
+  }
+  lane.counts.note_refused_bytes(0);
 
   const auto set_aside_first = [&lane] {
     lane.set_aside(lane.read_waiting(0, 1, 1).value().at(0).id, SetAside::refused, "refused");

@@ -28,7 +28,7 @@ struct Lines : RefusedLines {
   // Sends it, and the broker refuses it.
   bool refuse(uint64_t id, const Refusal& refusal) {
     note_sent(id);
-    return keep(id, refusal);
+    return keep(id, 10, refusal);
   }
   void refuse_first(uint64_t count, const Refusal& refusal) {
     for (uint64_t id = 1; id <= count; ++id) REQUIRE(refuse(id, refusal));
@@ -59,10 +59,12 @@ TEST_CASE("a message has one stage at a time", "[spool][lines]") {
   lines.send_again(3, true);
   CHECK((lines.has_repeats() && lines.has_come_back(3) && lines.under_way() == 0));
   CHECK(lines.all_due() == LineIds{3});
+  CHECK(lines.bytes() == 20);
   lines.forget({2, 3});
+  CHECK(lines.bytes() == 10);
   CHECK(lines.ids() == LineIds{1});
   lines.forget({1});
-  CHECK((lines.is_empty() && !lines.has_repeats() && !lines.holds_lane()));
+  CHECK((lines.is_empty() && !lines.has_repeats() && !lines.holds_lane() && lines.bytes() == 0));
 }
 
 TEST_CASE("lines 1 and 2: the answer chooses the line", "[spool][lines]") {
@@ -128,7 +130,7 @@ TEST_CASE("lines 4: a new message shortens only the pause of strays", "[spool][l
   const RefusedLines::Refusal& refusal = is_stray ? stray : forbidden;
   Lines lines;
   for (int attempt = 0; attempt < 3; ++attempt) REQUIRE(lines.refuse(1, refusal));
-  REQUIRE(lines.join(2, refusal));
+  REQUIRE(lines.join(2, 10, refusal));
   CHECK(lines.pause_ms() == (is_stray ? 1000 : 4000));
 }
 
@@ -154,7 +156,7 @@ TEST_CASE("lines 5: a barrier that flows stops at its first refusal", "[spool][l
   REQUIRE(lines.refuse(2, stray));
   CHECK(lines.all_due() == LineIds{3});
   REQUIRE(lines.holds_back(3));
-  REQUIRE(lines.join(3, stray));
+  REQUIRE(lines.join(3, 10, stray));
   lines.pass(1000);
   CHECK(lines.all_due() == LineIds{2});
 }
