@@ -241,7 +241,8 @@ struct FullSpoolRig : Rig {
         "routes: [{ name: r, durability: spool }]\nspool: { path: /nowhere/spool, when: " +
             when + " }\n" + no_fallback,
         "test");
-    REQUIRE(loaded.errors == std::vector<std::string>{});
+    CAPTURE(loaded.errors);
+    REQUIRE(loaded.errors.empty());
     config = std::make_shared<const config::Config>(std::move(loaded.config));
     shared.current.set(snapshot_of(config, {first}));
     spool->on_append = [](const EmptySpool::Appended&) {};
