@@ -162,6 +162,17 @@ def test_just_after_an_outage_no_mandatory_publish_is_returned_for_a_late_queue(
     assert sorted(bodies(direct, name("late")), key=int) == numbered(20)
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="only refused messages keep publishers in the spool")
+def test_no_publish_is_nacked_by_a_queue_that_has_taken_the_whole_backlog(start, direct, name):
+    """A quorum queue does that with a backlog far above its limit. Mending it needs a new rule."""
+    full = bounded(direct, name("full"), 5)
+    it = start("outage", [message(full, body) for body in numbered(5)])
+    up = it.publisher()
+    wait_for(it.daemon, waiting=0, forwarded=5)
+    up.channel.publish("", full, b"5")
+    assert up.channel.confirms(1) == {1: "ack"}
+
+
 def test_no_publish_is_nacked_while_the_backlog_keeps_a_moving_queue_full(start, direct, name, host):
     full = bounded(direct, name("full"), 5)
     it = start("outage", [*(message(full, body) for body in numbered(20)), message(name("spooled"), b"good")])
