@@ -98,13 +98,14 @@ def test_a_waiting_compressed_payload_gets_the_encryption_that_a_reload_adds(alw
 
 
 def test_an_upload_that_stands_still_beyond_the_timeout_is_sent_once(always, cloud):
-    it = always(timeout="1s")
+    # The proxy is also late with its 100 Continue. libcurl waits a second for that, which the timeout must outlast.
+    it = always(timeout="3s")
 
     def buffering(request):
         """Takes a part only after a while, as a full buffer does, and answers a whole payload late."""
         if cloud.is_part(request):
-            time.sleep(2.5)
-        return Delay(1.5) if cloud.is_put(request) else None
+            time.sleep(5)
+        return Delay(4) if cloud.is_put(request) else None
     cloud.proxy.rule = buffering
     it.send(it.files, SMALL, IN_PARTS)
     it.expect(it.files, SMALL, IN_PARTS)
