@@ -228,7 +228,7 @@ void add_spool(Commands& commands) {
   command.add_option("--vhost", to->vhost, "Only messages of this virtual host")->type_name("NAME");
   command.add_flag("--waiting", to->waiting, "Only messages that are waiting to be sent");
   command.add_flag("--set-aside", to->set_aside,
-                   "Only messages that were set aside, because they expired or were refused");
+                   "Only messages that were set aside, because they expired, were refused or are damaged");
   command.add_option("--to", to->to, "With export: the folder to write to")->type_name("DIR");
   command
       .add_option("--save", to->save,

@@ -229,7 +229,7 @@ complete -c bellhop -n '__fish_seen_subcommand_from spool' -s c -l config -r -F 
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -l socket -r -F -d 'The client socket or the admin socket of a running bellhop'
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -l vhost -x -d 'Only messages of this virtual host'
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -l waiting -d 'Only messages that are waiting to be sent'
-complete -c bellhop -n '__fish_seen_subcommand_from spool' -l set-aside -d 'Only messages that were set aside, because they expired or were refused'
+complete -c bellhop -n '__fish_seen_subcommand_from spool' -l set-aside -d 'Only messages that were set aside, because they expired, were refused or are damaged'
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -l to -x -a '(__fish_complete_directories)' -d 'With export: the folder to write to'
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -l save -x -a '(__fish_complete_directories)' -d 'With show: also write the message and its whole payload into this folder'
 complete -c bellhop -n '__fish_seen_subcommand_from spool' -s n -l limit -x -d 'With list and export: stop after N messages'
