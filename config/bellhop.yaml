@@ -115,7 +115,7 @@ claim_check:
   failed_store: archive             # default: none; gets a copy of the payloads in .dlq, .parked and .failed. Not in a route
   threshold: 64KiB                  # default; a body of this size or more is offloaded, 0 offloads every body
   inline_fallback: 8MiB             # while the store is down, bodies up to this size go through the broker. Default: 8MiB,
-                                    # but only for a publish without confirms that would otherwise be dropped
+                                    # but only as the last resort of a publish without confirms, or of AMQP 1.0
   inline_framing: as_needed         # default; always: smaller bodies get three bytes in front that mark them as inline
   already_framed: escape            # default; pass: a body that already begins like a claim or an inline body stays unchanged
   replies: false                    # default; true: direct replies are offloaded too, so callers need a bellhop

@@ -2,16 +2,17 @@
 
 import threading
 
-from common import LARGE, at
+from common import LARGE, QUIET_S, at
 from support.admin import Admin
 from support.amqp10 import message
 from support.bellhop import short_waits
+from support.fallback import store_status
 from support.rabbitmq import wait_until
 from support.s3 import S3rver
 from support.s3_proxy import UNAVAILABLE, Reply, S3Proxy
 
 
-def test_it_waits_out_an_outage_in_which_an_unsettled_one_is_rejected(site, begin, bellhop, tmp_path):
+def test_it_waits_out_an_outage_in_which_an_unsettled_one_falls_back(site, begin, bellhop, tmp_path):
     with S3rver(tmp_path) as server, S3Proxy(server.address) as proxy:
         queue, daemon = site.queue(), bellhop({"stores": {"s3": server.store(endpoint=proxy.endpoint, probe=False)}})
         proxy.rule = lambda request: UNAVAILABLE
@@ -20,8 +21,11 @@ def test_it_waits_out_an_outage_in_which_an_unsettled_one_is_rejected(site, begi
         for body in LARGE, b"small":
             sender.send(message(body))
         session.wait_sent()
-        assert begin(daemon).sender(at(queue)).send(message(LARGE)).outcome() == "rejected"
+        other = site.queue(word="other")
+        assert begin(daemon).sender(at(other)).send(message(LARGE)).outcome() == "accepted"
         daemon.wait_log("publishes without confirms wait for their store")
+        session.connection.listen(2 * QUIET_S)
+        assert (site.count(queue), store_status(daemon)["inline_fallbacks"]) == (0, 1)
         proxy.rule = None
         receiver = begin(daemon).receiver(at(queue), credit=2, settled=True)
         assert [receiver.receive().body for _ in range(2)] == [LARGE, b"small"]

@@ -313,7 +313,8 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
     }
   } else {
     const bool is_too_large =
-        job.is_unconfirmed && config::has_last_resort(*job.snapshot->config, job.plan->claim_check, 0) &&
+        may_miss_refusal(state_.client, job.is_unconfirmed) &&
+        config::has_last_resort(*job.snapshot->config, job.plan->claim_check, 0) &&
         proto::decode_content_header(job.header()).value().body_bytes > config::last_resort_bytes_max;
     job.refuse_for_store(
         result.error() +
