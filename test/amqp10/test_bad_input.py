@@ -139,11 +139,11 @@ def test_an_endless_message_ends_its_session(site, begin, daemon):
 
 def test_unfinished_messages_are_limited_and_kept_on_disk(site, begin, daemon):
     address, session = at(site.queue()), begin(daemon)
-    senders = [session.sender(address) for _ in range(65)]
-    for sender in senders[:64]:
-        sender.begin().write(data_head(6 * MIB) + bytes(5 * MIB))
+    for _ in range(256):
+        session.sender(address).begin().write(data_head(6 * MIB) + bytes(5 * MIB // 4))
         session.wait_sent()
-    senders[64].begin().write(data_head(10))
+    session = session.connection.session()
+    session.sender(address).begin().write(data_head(10))
     assert session.wait_ended().condition == "amqp:resource-limit-exceeded"
 
 
