@@ -27,6 +27,8 @@ class SessionHost {
   // False while a slow client holds up the broker's frames, so that what the broker has said since is
   // unknown.
   virtual bool reads_broker() const { return true; }
+  // False while an alarm keeps an AMQP 1.0 broker from taking so many more bytes of the channel's publishes.
+  virtual bool fits_broker_window(uint16_t /*channel*/, uint64_t /*bytes*/) const { return true; }
   // False while back-pressure keeps the client from being heard.
   virtual bool reads_client() const { return true; }
   // A position in the client's bytes, behind all that it has written so far.
