@@ -38,7 +38,7 @@ class Writer:
             return
         # Most programs lack some kind of fault, so that it cannot excuse what another one does.
         faults = dice.sample(((self.fail_store, self.work_without_store, self.crash_in_upload),
-                              (self.stop_sidecar, self.poll_during_stop, self.stream_through_stop),
+                              (self.stop_sidecar, self.poll_during_stop, self.drain_at_stop, self.stream_through_stop),
                               (self.cut_broker, self.cut_broker, self.kill_sidecar)), dice.choice((1, 1, 2, 3)))
         self.faults = [fault for group in faults for fault in group]
         self.weights[self.fault] = 5
@@ -170,6 +170,19 @@ class Writer:
         self.fill("plain", 2)
         for _ in range(self.dice.randint(2, 4)):
             self.poll("plain")
+        self.add("restart")
+
+    def drain_at_stop(self):
+        """The link's credit is in use when the stop begins, or its drain is under way."""
+        self.hold("retried", 1)
+        self.fill("plain", self.dice.randint(1, 3))
+        if self.chance(0.3):
+            self.fail_store("stalls reads")
+        name = self.consume("plain", "holds")
+        if self.chance(0.5):
+            self.add("drain", name, self.dice.randint(1, 3), "at a stop")
+        self.add("sigterm")
+        self.add(*self.dice.choice((("drain", name, 0), ("drain", name, 2), ("stop", name, self.dice.choice(STOPS)))))
         self.add("restart")
 
     def stream_through_stop(self):

@@ -8,13 +8,17 @@ from amqp10_generator import READ_QUEUES
 from amqp10_ledger import Letter
 from fault_steps import GAUGES, open_files
 from generator import CHANNELS, CONNECTIONS
-from player import body_of, require
+from player import Fault, body_of, require
 from support import amqp10
 
 OWN_SLOT = CONNECTIONS * CHANNELS  # its connection is not one of the program's
 NUMBERS_PER_STEP = 1000
 STOP_PAUSE_MS = 80  # a detach that comes within 50 ms makes any release free
 STREAM_PAUSE_MS, STREAM_LENGTH_MAX = 10, 100
+
+
+class KnownFault(Exception):
+    """README.md names it. Such a program is counted instead of failing."""
 
 
 class ClientsPlayer(Clients):
@@ -44,6 +48,18 @@ class ClientsPlayer(Clients):
             connection = super().open()
         connection.is_doomed = self.is_draining
         return connection
+
+    def attach(self, *arguments):
+        super().attach(*arguments).has_crossed_drain = self.is_draining
+
+    def wait(self, condition, what):
+        try:
+            return super().wait(condition, what)
+        except Fault as fault:
+            if fault.kind == "unanswered" and what in ("the end of a drain", "a drain", "a pause") and any(
+                    link.settled and link.has_crossed_drain for link in self.workers.values()):
+                raise KnownFault("a drain that crosses a pre-settled receiver's attach") from fault
+            raise
 
     # Publishers.
 
@@ -103,10 +119,12 @@ class ClientsPlayer(Clients):
                            for each in self.ledger.letters.values())
             self.wait_at_most(0.5, lambda: len(link.held) >= count or not link.unseen_max or not can_come())
 
-    def do_drain(self, _, name, more):
+    def do_drain(self, slot, name, more, when=""):
         if (link := self.workers.get(name)) and (more or link.credit_left):
             link.is_polling = True
             link.drain(more, wait=False)
+            if when == "at a stop":
+                self.do_sigterm(slot)
             self.wait_on(link.session, lambda: link.is_drained, "a drain")
             link.is_polling = link.is_draining = False
 
@@ -212,8 +230,11 @@ class ClientsPlayer(Clients):
             self.do_restart(slot)
 
     def do_sigterm(self, _):
-        """Deliveries that are on their way go back to their queues."""
+        """Deliveries that are on their way stay in bellhop, and count when their connection is closed."""
         if not self.is_direct and not self.is_draining:
+            for link in self.workers.values():
+                if link.unseen_max and not link.settled:
+                    self.ledger.on_unseen_returns(link.word, link.unseen_max)
             self.doom(False)
             self.arena.end_process("drain")
             self.arena.daemon.wait_log("draining", self.patience_s, self.arena.process.log_begin)

@@ -7,20 +7,46 @@ import random
 import pytest
 
 from amqp10_trials import ClientTrials, client_programs
-from support import rabbitmq
+from pausing_relay import PausingRelay
+from support import amqp, amqp10, rabbitmq
 from trials import report
 
-FIRST_SEED = 0
+FIXED_SEEDS = (*range(20), 25, 27, 33, 94, 139, 153)  # with those that README.md lists for an earlier release
+
+
+@pytest.fixture(autouse=True, scope="module")
+def needs_rabbitmq_4_3():
+    if rabbitmq.version() < (4, 3):
+        pytest.skip("needs the delivery counts of RabbitMQ 4.3, which test/run amqp10 installs")
 
 
 def test_random_amqp10_clients_fare_as_directly(rabbit):
-    if rabbitmq.version() < (4, 3):
-        pytest.skip("needs the delivery counts of RabbitMQ 4.3, which test/run amqp10 installs")
-    count = int(os.environ.get("BELLHOP_TEST_NEW_PROGRAMS", 0))
-    first_seed = int(os.environ.get("BELLHOP_TEST_SEED") or (random.randrange(1 << 40) if count else FIRST_SEED))
+    count, seed = int(os.environ.get("BELLHOP_TEST_NEW_PROGRAMS", 0)), os.environ.get("BELLHOP_TEST_SEED")
+    if count or seed:
+        chosen = client_programs(int(seed or random.randrange(1 << 40)), count or 1)
+    else:
+        chosen = [client_programs(each, 1)[0] for each in FIXED_SEEDS]
     with ClientTrials(rabbit.address, patience_s=120) as trials:
-        with contextlib.closing(trials.failures(client_programs(first_seed, count or 20))) as failures:
+        with contextlib.closing(trials.failures(chosen)) as failures:
             failure = next(failures, None)
         if failure:
             pytest.fail(report(trials.shrink(failure, 240)), pytrace=False)
-        assert {"a retry", "a poll during a stop", "a publisher during a stop"} <= set(trials.reached())
+        assert seed or {"a retry", "a poll during a stop", "a publisher during a stop"} <= set(trials.reached())
+
+
+@pytest.mark.xfail(strict=True, raises=amqp.Timeout, reason="the known fault of README.md")
+def test_a_drain_ends_although_it_crosses_the_attach_of_a_presettled_receiver(site, bellhop):
+    """From seed 5273. Once this passes, remove the mark, and KnownFault and has_crossed_drain."""
+    with contextlib.closing(PausingRelay(site.node.address, pause_share=0)) as relay:
+        daemon = bellhop({"broker": {"url": f"amqp://{relay.address}"}, "limits": {"drain_timeout": "20m"}})
+        connection = amqp10.connect(daemon.socket, site.vhost)
+        site.clients.append(connection)
+        session, queue = connection.session(), site.queue()
+        with relay.stopped:
+            session.receiver(f"/queues/{queue}", settled=True, wait=False)
+            rabbitmq.wait_until(lambda: relay.is_waiting, what="the broker's attach")
+            daemon.sigterm()
+            daemon.wait_log("draining")
+            connection.listen(0.5)  # the drain's next tick cancels the receiver
+        connection.timeout = 10
+        assert connection.wait_ended().condition == "amqp:connection:forced"
