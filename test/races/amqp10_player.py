@@ -130,6 +130,9 @@ class ClientsPlayer(Clients):
 
     def do_suspend(self, _, name):
         if link := self.workers.get(name):
+            # A quorum queue answers a link's first credit with a flow that would pass for the echo.
+            if self.program["quorum"] and link.word != "results" and link.fresh_count is not None:
+                self.wait_on(link.session, lambda: link.flows or self.is_draining, "the queue's first flow")
             link.take_credit_back()
             self.wait_on(link.session, lambda: not link.is_pausing, "a pause")
 
