@@ -8,17 +8,13 @@ from amqp10_generator import READ_QUEUES
 from amqp10_ledger import Letter
 from fault_steps import GAUGES, open_files
 from generator import CHANNELS, CONNECTIONS
-from player import Fault, body_of, require
+from player import body_of, require
 from support import amqp10
 
 OWN_SLOT = CONNECTIONS * CHANNELS  # its connection is not one of the program's
 NUMBERS_PER_STEP = 1000
 STOP_PAUSE_MS = 80  # a detach that comes within 50 ms makes any release free
 STREAM_PAUSE_MS, STREAM_LENGTH_MAX = 10, 100
-
-
-class KnownFault(Exception):
-    """README.md names it. Such a program is counted instead of failing."""
 
 
 class ClientsPlayer(Clients):
@@ -48,18 +44,6 @@ class ClientsPlayer(Clients):
             connection = super().open()
         connection.is_doomed = self.is_draining
         return connection
-
-    def attach(self, *arguments):
-        super().attach(*arguments).has_crossed_drain = self.is_draining
-
-    def wait(self, condition, what):
-        try:
-            return super().wait(condition, what)
-        except Fault as fault:
-            if fault.kind == "unanswered" and what in ("the end of a drain", "a drain", "a pause") and any(
-                    link.settled and link.has_crossed_drain for link in self.workers.values()):
-                raise KnownFault("a drain that crosses a pre-settled receiver's attach") from fault
-            raise
 
     # Publishers.
 
