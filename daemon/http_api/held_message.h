@@ -58,8 +58,9 @@ class HeldMessage final : public AmqpChannelUser {
   bool is_current() const { return pool_.is_current(connection_); }
 
   // --- from `arriving` on ---
-  // Gives back a message that no client has seen, by a nack after its last byte: RabbitMQ 4.3 counts the end
-  // of a channel against a delivery limit, but not a nack. The state may be `settled` at once, unannounced.
+  // Gives back a message that no client has seen, or that its client does not blame, by a nack after its last
+  // byte: RabbitMQ 4.3 counts the end of a channel against a delivery limit, but not a nack. The state may be
+  // `settled` at once, unannounced.
   void return_unseen();
   // False: its broker counts that nack too, if the queue is a quorum queue.
   bool is_nack_free() const { return connection_.broker_version() >= std::pair(4, 3); }

@@ -1,0 +1,98 @@
+"""Which requeues of HTTP clients a quorum queue counts against its delivery limit, and how `work` paces those."""
+
+import json
+import subprocess
+import time
+
+import pytest
+
+from support import rabbitmq, slips
+from support.bellhop import binary, run_cli
+from support.http import Door
+from support.rabbitmq import wait_until
+
+QUORUM = {"x-queue-type": "quorum", "x-delivery-limit": 20}
+FORBIDDEN = slips.itinerary(slips.stop("here", "k"), slips.stop("elsewhere", "k"))
+# What the broker makes of a requeue that blames nobody.
+BLAMELESS = 0 if rabbitmq.version() >= (4, 3) else 1
+
+
+@pytest.fixture
+def line(fleet):
+    """A job at the first of two steps, in a quorum queue without `retry`."""
+    made = fleet({}, {}, arguments=QUORUM, advance="publish")
+    made.start(b"job")
+    return made
+
+
+def counted(line):
+    return line.raw("a").headers.get("x-delivery-count", 0)
+
+
+def work(line, script, *options):
+    done = run_cli("work", line.queue("a"), "--socket", line.daemon.socket, "--limit", "1", "--json", *options,
+                   "--", "sh", "-c", script)
+    assert json.loads(done.stdout)["outcome"] == "requeued", done
+    return done.stderr
+
+
+@pytest.mark.parametrize("action, count", [("extend?lease=0", BLAMELESS), ("nack", 1), ("extend?lease=1ms", 1)])
+def test_only_a_lease_that_is_given_back_is_not_counted(line, action, count):
+    lease = line.receive(line.daemon).headers["bellhop-lease"]
+    assert Door(line.daemon.socket).post(f"/v1/leases/{lease}/{action}").status == 204
+    assert counted(line) == count
+
+
+def test_a_receive_that_cannot_save_the_message_does_not_blame_it(line, tmp_path):
+    done = run_cli("receive", line.queue("a"), "--socket", line.daemon.socket, "--wait", "20s",
+                   "--save-headers", tmp_path / "missing" / "headers")
+    assert done.returncode == 1 and "stays in its queue" in done.stderr, done
+    assert counted(line) == BLAMELESS
+
+
+def test_a_missing_next_queue_is_not_the_jobs_fault(line):
+    line.site.direct.call("queue.delete", queue=line.queue("b"))
+    assert "(404)" in work(line, "cat")
+    assert counted(line) == BLAMELESS
+
+
+@pytest.mark.parametrize("script, options, says, count", [
+    ("exit 75", [], "exit code 75", 1),
+    ("cat", ["-H", f"Amqp-Headers: {json.dumps(FORBIDDEN)}"], "(403)", 1),
+    ("kill $PPID; exit 75", [], "exit code 75", BLAMELESS),
+], ids=["exit code 75", "forbidden result", "stop"])
+def test_a_job_that_could_block_its_queue_is_counted_except_in_a_stop(line, script, options, says, count):
+    assert says in work(line, script, *options)
+    assert counted(line) == count
+
+
+def test_a_failed_job_that_cannot_be_parked_is_counted(line):
+    line.site.direct.declare(line.queue("a.parked"), durable=True,
+                             arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    assert "cannot park it" in work(line, "exit 1")
+    assert counted(line) == 1
+
+
+def test_many_workers_do_not_use_up_the_delivery_limit_at_once(line, tmp_path):
+    runs = tmp_path / "runs"
+    runs.touch()
+    command = [binary(), "work", line.queue("a"), "--socket", line.daemon.socket, "--concurrency", "4",
+               "--", "sh", "-c", f"echo >>{runs}; exit 75"]
+    began = time.monotonic()
+    workers = [subprocess.Popen(command) for _ in range(2)]
+    try:
+        wait_until(lambda: runs.stat().st_size >= 4, what="the fourth run")
+        # The second and the third run are held for at least 0.5 s and 1 s. A slow machine only adds to that.
+        assert time.monotonic() - began >= 1.5
+    finally:
+        for worker in workers:
+            worker.terminate()
+        assert [worker.wait(30) for worker in workers] == [0, 0]
+    assert line.raw("a").body == b"job"
+
+
+def test_a_hold_ends_before_the_steps_timeout(fleet):
+    line = fleet({"timeout": "4s"}, {}, advance="publish")
+    line.start(b"job", headers={"x-delivery-count": 15})  # its hold would be 15 s or more
+    work(line, "exit 75")
+    assert line.raw("a").body == b"job" and not line.site.count(line.queue("a.dlq"))
