@@ -2,10 +2,16 @@
 
 import socket
 import struct
+import subprocess
 
-from support.http import Wire
-from support.publishing import count
+from support.admin import Admin
+from support.bellhop import binary
+from support.http import Wire, request
+from support.moved_clock import NO_HEARTBEATS, MovedClock
+from support.publishing import MIB, count, pattern
 from support.rabbitmq import free_port, wait_until
+
+CHUNKED = {"Transfer-Encoding": "chunked"}
 
 
 def lease_of(answer):
@@ -25,3 +31,36 @@ def test_a_reset_after_the_whole_answer_leaves_the_lease(door):
     wait_until(door.daemon.rests, what="the sidecar's rest")
     assert door.post(f"{lease_of(answer)}/ack").status == 204
     assert count(door.direct, door.queue) == 0
+
+
+def test_a_kept_connection_outlasts_a_pause_of_a_minute(door, tmp_path):
+    clock = MovedClock(tmp_path)
+    door = door(NO_HEARTBEATS, env=clock.env)
+    wire = Wire(door.address)
+    for ahead_s in (62, 124):
+        assert wire.ask("POST", f"/v1/queues/{door.queue}", CHUNKED, b"1\r\nx\r\n0\r\n\r\n").status == 204
+        clock.move(door, ahead_s)
+    clock.move(door, 62 + 76)
+    assert wire.rest() == b""
+
+
+def test_only_a_publish_from_a_pipe_may_be_silent_for_any_time(door, tmp_path):
+    clock, address = MovedClock(tmp_path), f"127.0.0.1:{free_port()}"
+    door = door({"listen": [{"unix": "{socket}"}, {"tcp": address, "anonymous": True}], **NO_HEARTBEATS}, env=clock.env)
+    door.direct.publish("", door.queue, b"x")
+    lease = lease_of(door.post(f"/v1/queues/{door.queue}/receive?wait=20s&lease=10m"))
+    result, remote = Wire(door.address), Wire(address)
+    assert result.ask("POST", f"{lease}/next", {**CHUNKED, "Expect": "100-continue"}).status == 100
+    remote.send(request("POST", f"/v1/queues/{door.queue}", CHUNKED, b"500000\r\n" + pattern(2 * MIB)))
+    with subprocess.Popen([binary(), "publish", "--socket", door.address, "--queue", door.queue],
+                          stdin=subprocess.PIPE) as report:
+        report.stdin.write(pattern(MIB))  # more than a pipe holds, so the request has begun
+        report.stdin.flush()
+        wait_until(lambda: Admin(door.daemon.admin_socket).metrics()["bellhop_http_connections", ""] == 3,
+                   what="all three requests")
+        clock.move(door, 3600)
+        assert (result.rest(), remote.rest()) == (b"", b"")
+        report.stdin.write(b"end")
+    assert report.returncode == 0
+    assert door.post(f"{lease}/ack").status == 204
+    assert count(door.direct, door.queue) == 1

@@ -122,27 +122,26 @@ def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection
     wait_connections(0)
 
 
-def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name, tmp_path):
+def test_stopped_transfers_hold_up_nobody_and_are_cut_after_75_seconds(door, name, tmp_path):
     """But a client that waits for bellhop is not."""
     clock = MovedClock(tmp_path)
     door = door(SHORT_DRAIN | NO_HEARTBEATS, env=clock.env)
     target = f"/v1/queues/{door.queue}"
     door.direct.declare(name("quiet"))
-    patient, reader, *writers = (Wire(door.address) for _ in range(5))
+    patient, reader, *writers = (Wire(door.address) for _ in range(4))
     patient.send(request("POST", f"/v1/queues/{name('quiet')}/receive?wait=10m"))
     assert door.post(target, pattern(20 * MIB)).status == 204
     reader.send(request("POST", f"{target}/receive?wait=20s&lease=1s"))
     reader.socket.recv(1)
     writers[0].send(request("POST", target, {"Content-Length": 100}, b"half"))
     writers[1].send(request("POST", target, {"Content-Length": 5 * MIB}, pattern(2 * MIB)))
-    writers[2].send(request("POST", target, {"Transfer-Encoding": "chunked"}, b"500000\r\n" + pattern(2 * MIB)))
     for body in (b"small", pattern(MIB)):
         assert door.post(target, body).status == 204
         assert door.post(f"{target}/receive?wait=20s&lease=10m").body == body
     clock.move(door, 30)
     assert not select.select([writer.socket for writer in writers], [], [], 0)[0]
-    clock.move(door, 61)
-    assert [writer.rest() for writer in writers] == [b""] * 3
+    clock.move(door, 76)
+    assert [writer.rest() for writer in writers] == [b""] * 2
     wait_until(lambda: count(door.direct, door.queue) == 1 and not door.daemon.debris(), what="the unread message in its queue")
     assert len(door.daemon.objects()) == 2
     door.direct.publish("", name("quiet"), b"at last")
