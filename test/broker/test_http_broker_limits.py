@@ -1,10 +1,12 @@
 """HTTP requests within a broker's own limits of channels and connections."""
 
 import contextlib
+import subprocess
 
 import pytest
 
 from support import rabbitmq
+from support.bellhop import binary
 from support.http import Wire, request
 from support.publishing import count
 
@@ -27,3 +29,27 @@ def test_a_burst_of_publishes_stays_within_channel_max(own_rabbit, door):
                     wire.send(publish)
             assert [wire.answer().status for wire in wires] == [204] * burst_count
     assert count(door.direct, door.queue) == 210
+
+
+def test_the_limit_of_connections_is_a_503_that_work_outlasts(own_rabbit, door, name):
+    user = name("user")
+    own_rabbit.add_user(user, "secret")
+
+    def allow(connections):
+        own_rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, '
+                        f'#{{<<"max-connections">> => {connections}}}, <<"test">>).')
+
+    allow(0)
+    door = door({"broker": {"username": user, "password": "secret"}})
+    door.direct.publish("", door.queue, b"job")
+    for target in (f"/v1/queues/{door.queue}", f"/v1/queues/{door.queue}/receive"):
+        answer = door.post(target)
+        assert answer.status == 503 and "connection limit" in answer.problem and "retry-after" in answer.headers
+    with subprocess.Popen([binary(), "work", door.queue, "--socket", door.address, "--limit", "1", "--", "cat"],
+                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as worker:
+        try:
+            assert b"(503)" in worker.stderr.readline()
+            allow(100)
+            assert (worker.communicate(timeout=60)[0], worker.returncode) == (b"job", 0)
+        finally:
+            worker.kill()
