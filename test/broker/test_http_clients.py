@@ -4,6 +4,9 @@ import socket
 import struct
 import subprocess
 
+import pytest
+
+from support import amqp
 from support.admin import Admin
 from support.bellhop import binary
 from support.http import Wire, request
@@ -64,3 +67,34 @@ def test_only_a_publish_from_a_pipe_may_be_silent_for_any_time(door, tmp_path):
     assert report.returncode == 0
     assert door.post(f"{lease}/ack").status == 204
     assert count(door.direct, door.queue) == 1
+
+
+def test_a_drain_leaves_kept_connections_open_for_a_lease(door):
+    door = door({"limits": {"drain_timeout": "5m"}})
+    door.direct.publish("", door.queue, b"x")
+    wire, idle = Wire(door.address), Wire(door.address)
+    assert idle.ask("GET", "/paths").status == 200
+    lease = lease_of(wire.ask("POST", f"/v1/queues/{door.queue}/receive?wait=20s"))
+    door.daemon.sigterm()
+    wait_until(lambda: "bellhop-drain-ms" in door.post(f"{lease}/extend").headers, what="the drain")
+    answer = wire.ask("POST", f"{lease}/ack")
+    assert (answer.status, answer.headers["connection"]) == (204, "close")
+    assert door.daemon.wait() == 0, "a kept connection does not hold up the end"
+    assert count(door.direct, door.queue) == 0
+
+
+def test_a_drain_without_a_lease_closes_kept_connections_at_once(door):
+    door = door({"limits": {"drain_timeout": "5m"}})
+    door.direct.publish("", door.queue, b"x")
+    with amqp.connect(door.address) as client:  # its delivery keeps the drain going
+        channel = client.channel()
+        delivery = channel.get_wait(door.queue, no_ack=False)
+        wire = Wire(door.address)
+        assert wire.ask("POST", f"/v1/queues/{door.queue}", body=b"y").status == 204
+        door.daemon.sigterm()
+        with pytest.raises(EOFError):
+            wire.answer()
+        assert door.get("/paths").status == 200
+        channel.ack(delivery.delivery_tag)
+        client.abort()
+    assert door.daemon.wait() == 0
