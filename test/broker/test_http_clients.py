@@ -98,3 +98,34 @@ def test_a_drain_without_a_lease_closes_kept_connections_at_once(door):
         channel.ack(delivery.delivery_tag)
         client.abort()
     assert door.daemon.wait() == 0
+
+
+def chunks(*pieces):
+    return b"".join(b"%x\r\n%s\r\n" % (len(each), each) for each in (*pieces, b""))
+
+
+def test_small_chunked_bodies_share_a_broker_connection(door):
+    door = door()
+    assert door.post(f"/v1/queues/{door.queue}", b"first").status == 204
+    wires = [Wire(door.address) for _ in range(20)]
+    with door.daemon.frozen():
+        for number, wire in enumerate(wires):
+            wire.send(request("POST", f"/v1/queues/{door.queue}", CHUNKED, chunks(b"number ", b"%02d" % number)))
+    assert [wire.answer().status for wire in wires] == [204] * 20
+    assert len(Admin(door.daemon.admin_socket).status()["sessions"]) == 1
+    assert sorted(door.direct.get(door.queue).body for _ in range(21))[1:] == [b"number %02d" % n for n in range(20)]
+
+
+@pytest.mark.parametrize("config, small_bytes", [
+    ({}, 65_535), ({"claim_check": {"threshold": "1KiB"}}, 1023)], ids=["usual", "low threshold"])
+def test_a_chunked_body_is_whole_on_either_side_of_small(door, config, small_bytes):
+    door = door(config)
+    wire = Wire(door.address)
+    for size in (0, small_bytes, small_bytes + 1, small_bytes + 2, 2 * MIB):
+        body = pattern(size)
+        for cut in {min(1, size), min(small_bytes, size), size}:
+            sent = chunks(*filter(None, (body[:cut], body[cut:])))
+            assert wire.ask("POST", f"/v1/queues/{door.queue}", CHUNKED, sent).status == 204
+            answer = wire.ask("POST", f"/v1/queues/{door.queue}/receive?wait=20s")
+            assert answer.body == body
+            assert wire.ask("POST", f"{lease_of(answer)}/ack").status == 204
