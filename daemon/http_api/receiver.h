@@ -1,5 +1,5 @@
-// Receiver: POST .../receive. The answer is a message of the queue, and a lease on it from when the answer is
-// out.
+// Receiver: POST .../receive. The answer is a message of the queue, and a lease on it, whose time runs from
+// when the answer is out.
 //
 //   the queue's waiting line ─► 200: properties as headers, the payload as it comes ─► lease
 //        └► `wait` is over ─► 204

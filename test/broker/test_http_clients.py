@@ -9,7 +9,7 @@ import pytest
 from support import amqp
 from support.admin import Admin
 from support.bellhop import binary
-from support.http import Wire, request
+from support.http import Wire, read_head, request
 from support.moved_clock import NO_HEARTBEATS, MovedClock
 from support.publishing import MIB, count, pattern
 from support.rabbitmq import free_port, wait_until
@@ -129,3 +129,31 @@ def test_a_chunked_body_is_whole_on_either_side_of_small(door, config, small_byt
             answer = wire.ask("POST", f"/v1/queues/{door.queue}/receive?wait=20s")
             assert answer.body == body
             assert wire.ask("POST", f"{lease_of(answer)}/ack").status == 204
+
+
+def test_a_lease_can_be_extended_while_its_payload_is_read(door):
+    door = door()
+    body = pattern(5 * MIB)
+    assert door.post(f"/v1/queues/{door.queue}", body).status == 204
+    wire = Wire(door.address)
+    wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=20s&lease=1ms"))
+    head = b"".join(iter(wire.stream.readline, b"\r\n"))
+    lease = "/v1/leases/" + read_head(head.decode())[1]["bellhop-lease"]
+    assert door.post(f"{lease}/extend?lease=10m").headers["bellhop-lease-ms"] == "600000"
+    assert door.post(f"{lease}/ack").status == 409, "the payload is not read yet"
+    assert wire.stream.read(len(body)) == body
+    assert wire.ask("POST", f"{lease}/ack").status == 204
+    assert count(door.direct, door.queue) == 0
+
+
+def test_a_broken_download_ends_its_extended_lease(door):
+    door = door()
+    assert door.post(f"/v1/queues/{door.queue}", pattern(5 * MIB)).status == 204
+    wire = Wire(door.address)
+    wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=20s"))
+    head = b"".join(iter(wire.stream.readline, b"\r\n"))
+    lease = "/v1/leases/" + read_head(head.decode())[1]["bellhop-lease"]
+    assert door.post(f"{lease}/extend?lease=10m").status == 204
+    wire.close()
+    wait_until(lambda: count(door.direct, door.queue) == 1, what="the message's return")
+    assert door.post(f"{lease}/extend").status == 410
