@@ -57,3 +57,21 @@ def test_work_repeats_a_settlement_that_a_full_door_has_not_taken(fleet, tmp_pat
         finally:
             worker.kill()
     assert line.raw(stop).body == b"job"
+
+
+def test_a_filter_value_that_a_stream_cannot_take_fails_alone(door, name):
+    """RabbitMQ 4.3 closes the whole connection at such a publish."""
+    door = door()
+    stream = door.direct.declare(name("stream"), durable=True, arguments={"x-queue-type": "stream"})
+    good = request("POST", f"/v1/queues/{stream}", {"Amqp-Headers": '{"x-stream-filter-value":"7"}'}, b"x")
+    wrong = request("POST", f"/v1/queues/{stream}", {"Amqp-Headers": '{"x-stream-filter-value":7}'}, b"x")
+    wires = [Wire(door.address) for _ in range(9)]
+    wires[0].send(good)
+    assert wires[0].answer().status == 204
+    with door.daemon.frozen():
+        for wire, each in zip(wires, [good, wrong, good] * 3):
+            wire.send(each)
+    statuses = [wire.answer().status for wire in wires]
+    assert statuses[0::3] + statuses[2::3] == [204] * 6 and set(statuses[1::3]) <= {204, 504}
+    assert "session closed session=1 " not in door.daemon.log
+    door.direct.call("queue.delete", queue=stream)
