@@ -156,6 +156,7 @@ void HttpEndpoints::receive(Call& call, const Target& target, const std::string&
                                         config::show_time(http.lease_max_ms) + " (http.lease_max)"));
   }
   if (leases_.size() >= http.connections) {
+    meter_.refused_receives.add();
     return call.answer(problem(
         503, "there are " + std::to_string(leases_.size()) + " unsettled leases already (http.connections)",
         retry_after_s));

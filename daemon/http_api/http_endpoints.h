@@ -16,8 +16,9 @@ namespace bellhop {
 class HttpEndpoints {
  public:
   HttpEndpoints(const CurrentSnapshot& current, AmqpPool& pool, Alarms& alarms, BodyScratch& scratch,
-                HttpWorkers& workers)
+                HttpWorkers& workers, HttpMeter& meter)
       : current_(current),
+        meter_(meter),
         publisher_(pool, alarms, scratch),
         leases_(alarms),
         receiver_(pool, alarms, scratch, leases_, workers),
@@ -37,6 +38,7 @@ class HttpEndpoints {
   void about_lease(Call& call, const Target& target);
 
   const CurrentSnapshot& current_;
+  HttpMeter& meter_;
   Publisher publisher_;
   Leases leases_;
   Receiver receiver_;

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "daemon/metrics/counter.h"
+#include "daemon/metrics/refusals.h"
 
 namespace bellhop {
 
@@ -55,6 +56,7 @@ class HttpMeter {
   }
 
   Counter connections, leases, receives_waiting;  // now
+  Refusals refused_receives{"connections"};       // because all leases were taken
 
  private:
   std::array<std::array<Counter, codes.size()>, http_operation_names.size()> requests_;

@@ -9,7 +9,7 @@ namespace bellhop {
 
 class Refusals {
  public:
-  // `limit` is the key under `limits`, as a literal.
+  // `limit` is the key under `limits` or `http`, as a literal.
   explicit Refusals(const char* limit) : limit_(limit) {}
 
   void add() {

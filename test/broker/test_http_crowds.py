@@ -6,7 +6,8 @@ import subprocess
 import pytest
 
 from support import http
-from support.bellhop import binary
+from support.admin import Admin
+from support.bellhop import binary, run_cli
 from support.http import Wire, request
 from support.publishing import count
 from support.rabbitmq import wait_until
@@ -75,3 +76,25 @@ def test_a_filter_value_that_a_stream_cannot_take_fails_alone(door, name):
     assert statuses[0::3] + statuses[2::3] == [204] * 6 and set(statuses[1::3]) <= {204, 504}
     assert "session closed session=1 " not in door.daemon.log
     door.direct.call("queue.delete", queue=stream)
+
+
+def test_status_names_a_door_whose_leases_are_all_taken(door):
+    door = door(connections=3)
+    receive, leases = f"/v1/queues/{door.queue}/receive?wait=20s", []
+
+    def wait_problems(*expected):
+        wait_until(lambda: tuple((each["kind"], each["severity"]) for each in
+                                 Admin(door.daemon.admin_socket).status()["problems"]) == expected, what=str(expected))
+
+    for _ in range(3):
+        wait_problems()
+        door.direct.publish("", door.queue, b"x")
+        leases.append(door.post(receive).headers["bellhop-lease"])
+    wait_problems(("leases taken", "warning"))
+    assert door.post(receive).status == 503
+    wait_problems(("leases taken", "critical"))
+    shown = run_cli("status", "--config", door.daemon.config_path).stdout
+    assert shown.startswith("LEASES TAKEN  HTTP clients hold 3 leases") and f"{door.queue}, with 3" in shown
+    for lease in leases:
+        assert door.post(f"/v1/leases/{lease}/ack").status == 204
+        wait_problems()

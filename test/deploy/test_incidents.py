@@ -19,6 +19,7 @@ import pytest
 from incidents import ONSET_S, TIMEOUT_S, Broker, Service, Timeline, Worker
 from support import amqp
 from support.amqp.errors import AmqpError
+from support.http import Door
 from support.rabbitmq import wait_until
 from support.s3 import S3rver
 from support.s3_proxy import Answer, Delay, Hang
@@ -27,6 +28,7 @@ HOUR = Timeline(lasting_s=1500, end_s=3600)
 # A minute of trouble pages nobody. The others end about when a rule's `for` is over.
 BRIEF = [Timeline(lasting_s, end_s=ONSET_S + lasting_s + 420) for lasting_s in (60, 120, 270)]
 DENIED = Answer(403, "AccessDenied")
+LEASES_MAX = 3
 
 
 # -- what becomes of one message
@@ -239,6 +241,43 @@ def replace_hung_worker(service):
     service.start_worker("ocr")
 
 
+def receive_by_http(service, queue):
+    return Door(service.sidecars[service.worker_side].socket).post(f"/v1/queues/{queue}/receive?wait=20s&lease=10m")
+
+
+def take_leases(service, count):
+    """Another service receives messages of its own queue by HTTP, and does not settle them."""
+    queue = f"mail-{service.name}"
+    service.reconfigure(http={"enabled": True, "consume": ["#"], "connections": LEASES_MAX})
+    with amqp.connect(service.broker.node.address, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.declare(queue, durable=True)
+        for _ in range(count):
+            channel.publish("", queue, b"small")
+        service.leases = [receive_by_http(service, queue).headers["bellhop-lease"] for _ in range(count)]
+
+
+def settle_leases(service):
+    for lease in service.leases:
+        assert Door(service.sidecars[service.worker_side].socket).post(f"/v1/leases/{lease}/ack").status == 204
+
+
+def take_all_leases(service):
+    """From now on the step's worker asks by HTTP."""
+    take_leases(service, LEASES_MAX)
+    stop_worker(service)
+
+
+def is_queued_while_receives_are_refused(service):
+    is_queued(service)
+    assert receive_by_http(service, service.queue("ocr")).status == 503
+
+
+def free_all_leases(service):
+    settle_leases(service)
+    service.start_worker("ocr")
+
+
 def send_poison(service):
     service.fails = lambda body: body.startswith(b"poison")
     service.publish(b"poison")
@@ -415,6 +454,10 @@ INCIDENTS = [
     *also_sparse(
         Incident("worker-is-absent", stop_worker, is_queued, restart_worker, on_both("no worker"), FIRST_LOOK,
                  r"NO WORKER +\S+\.ocr has", {"StepStalls"}, ("ocr",))),
+    Incident("http-leases-are-taken", take_all_leases, is_queued_while_receives_are_refused, free_all_leases,
+             {"publisher": {"no worker"}, "worker": {"leases taken", "no worker"}}, FIRST_LOOK,
+             r"LEASES TAKEN +HTTP clients hold 3 leases.*\n.*mail-", {"StepStalls"}, ("ocr",)),
+    Incident("http-leases-are-long", lambda service: take_leases(service, LEASES_MAX - 1), passes, settle_leases),
     # One unanswered job looks like a long one, so the hang shows only when a second message waits, or with `timeout`.
     *also_sparse(
         Incident("worker-hangs", hang_worker, is_queued, restart_worker, {"worker": {"stalled"}},
