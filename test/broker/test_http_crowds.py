@@ -27,6 +27,22 @@ def test_each_request_of_a_burst_is_served_or_gets_503(door):
     assert count(door.direct, door.queue) == 1 + statuses.count(204)
 
 
+def test_a_refused_client_can_still_send_its_body_for_a_moment(door):
+    door = door(connections=1)
+    target = f"/v1/queues/{door.queue}"
+    with http.begun(door.address, target), contextlib.closing(Wire(door.address)) as wire:
+        wire.send(request("POST", target, {"Content-Length": 1}))
+        assert wire.rest().startswith(b"HTTP/1.1 503 ")
+        wire.send(b"x")
+
+        def is_closed():
+            try:
+                wire.send(b"x")
+            except BrokenPipeError:
+                return True
+        wait_until(is_closed, what="the connection's end")
+
+
 def test_a_crowded_door_keeps_no_connection_after_its_answer(door):
     door = door(connections=8)
     wires = [Wire(door.address) for _ in range(8)]
