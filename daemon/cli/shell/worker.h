@@ -23,6 +23,8 @@ struct WorkShared {
 
   // Stops all workers after their messages, and prints the first such problem. `advice`: whole lines.
   void give_up(const std::string& problem, const std::string& advice = "");
+  // Says once that a stop waits for the messages in hand.
+  void announce_stop();
 };
 
 // Returns after a stop, or when --limit leaves no message for this worker. `index` counts from 0.
