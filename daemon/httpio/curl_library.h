@@ -30,6 +30,8 @@ struct CurlLibrary : SharedLibrary {
   BELLHOP_LIBRARY_FUNCTION(curl_, multi_remove_handle);
   BELLHOP_LIBRARY_FUNCTION(curl_, multi_assign);
   BELLHOP_LIBRARY_FUNCTION(curl_, multi_socket_action);
+  BELLHOP_LIBRARY_FUNCTION(curl_, multi_wait);
+  BELLHOP_LIBRARY_FUNCTION(curl_, multi_perform);
   BELLHOP_LIBRARY_FUNCTION(curl_, multi_info_read);
   BELLHOP_LIBRARY_FUNCTION(curl_, multi_cleanup);
 

@@ -163,6 +163,8 @@ _bellhop() {
     work:--timeout) kind=value-nothing ;;
     work:--retry-on) kind=value-nothing ;;
     work:--max-failures) kind=value-nothing ;;
+    work:--post) kind=value-nothing ;;
+    work:--post-headers) kind=value-files ;;
     work:-n|work:--limit) kind=value-nothing ;;
     version:-c|version:--config) kind=value-files ;;
     version:--socket) kind=value-files ;;
@@ -217,7 +219,7 @@ _bellhop() {
     sweep) options='-h --help -c --config --socket --older-than --payloads --dry-run --yes --json' ;;
     publish) options='-h --help -c --config --socket --vhost --declare --queue --exchange --key --routing-key --route -H --header --allow-unroutable --json' ;;
     receive) options='-h --help -c --config --socket --vhost --declare --wait --save-headers --json' ;;
-    work) options='-h --help -c --config --socket --vhost --declare -H --header --keep-headers --lease --concurrency --timeout --retry-on --max-failures -n --limit --json' ;;
+    work) options='-h --help -c --config --socket --vhost --declare -H --header --keep-headers --lease --concurrency --timeout --retry-on --max-failures --post --post-headers -n --limit --json' ;;
     version) options='-h --help -c --config --socket --json' ;;
     help) options='-h --help -c --config --socket' ;;
   esac

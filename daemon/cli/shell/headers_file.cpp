@@ -72,6 +72,16 @@ class MergedHeaders {
     return {};
   }
 
+  Result<void> add_defaults(const std::vector<std::string>& defaults) {
+    for (const std::string& line : defaults) {
+      const size_t colon = line.find(':');
+      const proto::HttpHeader header{line.substr(0, colon),
+                                     line.substr(line.find_first_not_of(' ', colon + 1))};
+      if (const auto added = add(header, true); !added) return Error{added.error()};
+    }
+    return {};
+  }
+
   std::vector<std::string> lines() const {
     std::vector<std::string> out;
     out.reserve(properties_.size() + 1);
@@ -124,12 +134,7 @@ Result<std::vector<std::string>> HeadersFile::read_over(const std::vector<std::s
   if (!text) return Error{"BELLHOP_HEADERS_FILE " + text.error()};
   if (text.value().empty()) return defaults;
   MergedHeaders merged;
-  for (const std::string& line : defaults) {
-    const size_t colon = line.find(':');
-    const proto::HttpHeader header{line.substr(0, colon),
-                                   line.substr(line.find_first_not_of(' ', colon + 1))};
-    if (const auto added = merged.add(header, true); !added) return Error{added.error()};
-  }
+  if (const auto added = merged.add_defaults(defaults); !added) return Error{added.error()};
   std::istringstream lines(text.value());
   size_t number = 0;
   for (std::string line; std::getline(lines, line);) {
@@ -139,6 +144,19 @@ Result<std::vector<std::string>> HeadersFile::read_over(const std::vector<std::s
     const auto header = split_line(line);
     const auto added = header ? merged.add(header.value(), false) : Error{header.error()};
     if (!added) return Error{"BELLHOP_HEADERS_FILE, line " + std::to_string(number) + ": " + added.error()};
+  }
+  return merged.lines();
+}
+
+Result<std::vector<std::string>> merged_result_headers(const std::vector<std::string>& defaults,
+                                                       const std::vector<proto::HttpHeader>& own) {
+  MergedHeaders merged;
+  if (const auto added = merged.add_defaults(defaults); !added) return Error{added.error()};
+  for (const proto::HttpHeader& each : own) {
+    if (each.value.empty()) continue;
+    const auto header = split_line(each.name + ": " + each.value);
+    const auto added = header ? merged.add(header.value(), false) : Error{header.error()};
+    if (!added) return Error{"the answer's header " + each.name + ": " + added.error()};
   }
   return merged.lines();
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "proto/http_message.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -31,5 +32,9 @@ class HeadersFile {
  private:
   std::string path_;
 };
+
+// As read_over(), for the headers of a web service's answer.
+Result<std::vector<std::string>> merged_result_headers(const std::vector<std::string>& defaults,
+                                                       const std::vector<proto::HttpHeader>& own);
 
 }  // namespace bellhop

@@ -4,6 +4,7 @@
 #include <csignal>
 #include <iostream>
 #include <memory>
+#include <optional>
 #include <sstream>
 
 #include "config/units.h"
@@ -11,6 +12,7 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/shell/declare_queue.h"
 #include "daemon/cli/shell/one_message.h"
+#include "daemon/cli/shell/service_headers.h"
 #include "daemon/cli/shell/work.h"
 #include "proto/http_message.h"
 #include "proto/percent.h"
@@ -78,6 +80,13 @@ constexpr const char* work_footer =
     "SIGTERM or Ctrl-C lets running commands finish. A second signal kills them, and requeues their\n"
     "messages.\n"
     "\n"
+    "With --post URL, work posts each message to a web service instead of running a command. A status of\n"
+    "2xx acknowledges the message. The answer's body replaces the payload only if the answer has the\n"
+    "header 'Bellhop-Result: true'. While the service is down, or answers 3xx, 401, 403, 404, 405, 429,\n"
+    "502 or 503, the message waits and loses no attempt. 413, 415 and 431 park the message. 408, 409,\n"
+    "any other 5xx and a lost connection count as a crash. Any other 4xx, such as 422, is a permanent\n"
+    "failure.\n"
+    "\n"
     "Exit codes: 0 stopped by a signal or by --limit, 1 an error or --max-failures stopped the worker,\n"
     "2 wrong usage.";
 
@@ -116,7 +125,8 @@ Result<std::bitset<256>> parse_exit_codes(const std::string& list) {
 
 struct ShellArguments {
   std::string vhost = "/", wait = "0", lease = "60s", timeout = "0", retry_on = "75";
-  std::string queue, exchange, key, route, file;
+  std::string queue, exchange, key, route, file, post_headers;
+  std::optional<std::string> post;
   std::vector<std::string> headers, command, before_dashes;
   bool allows_unroutable = false, keeps_headers = false, declares = false, json = false;
   uint64_t limit = 0;
@@ -160,6 +170,19 @@ int run_receive(const std::string& socket, const ShellArguments& given) {
   return receive_one(socket, given.queue, given.receive_target(given.wait), given.file, given.json);
 }
 
+Result<void> check_post(const ShellArguments& given) {
+  if (!given.post && !given.post_headers.empty()) return Error{"--post-headers needs --post URL"};
+  if (!given.post) return {};
+  if (given.keeps_headers || given.retry_on != ShellArguments().retry_on)
+    return Error{
+        "--keep-headers and --retry-on are for a command. With --post, the service's answer decides"};
+  if (!given.command.empty()) return Error{"give work either --post URL or a command, not both"};
+  if (const auto checked = check_service_url(*given.post); !checked)
+    return Error{"--post: " + checked.error()};
+  if (const auto headers = read_secret_headers(given.post_headers); !headers) return Error{headers.error()};
+  return {};
+}
+
 int run_work(const std::string& socket, const ShellArguments& given) {
   if (!given.before_dashes.empty())
     return wrong("unknown argument '" + printable(given.before_dashes.front()) +
@@ -171,11 +194,12 @@ int run_work(const std::string& socket, const ShellArguments& given) {
   if (!timeout_ms) return wrong("--timeout: " + timeout_ms.error());
   const auto retry_codes = parse_exit_codes(given.retry_on);
   if (!retry_codes) return wrong("--retry-on: " + retry_codes.error());
+  if (const auto checked = check_post(given); !checked) return wrong(checked.error());
   if (!has_queue(socket, given)) return 1;
-  return work(socket,
-              {given.queue, given.receive_target("10m"), given.command, given.headers, given.keeps_headers,
-               lease_ms.value(), static_cast<size_t>(given.concurrency), timeout_ms.value(),
-               retry_codes.value(), given.limit, given.json, static_cast<size_t>(given.max_failures)});
+  return work(socket, {given.queue, given.receive_target("10m"), given.command, given.headers,
+                       given.keeps_headers, lease_ms.value(), static_cast<size_t>(given.concurrency),
+                       timeout_ms.value(), retry_codes.value(), given.limit, given.json,
+                       static_cast<size_t>(given.max_failures), given.post.value_or(""), given.post_headers});
 }
 
 void add_header(CLI::App& command, ShellArguments& to, const char* what) {
@@ -191,7 +215,9 @@ void add_shell_commands(Commands& commands) {
     CLI::App& command = commands.add_shell(name, summary, [to, run](const std::string& socket) {
       (void)std::signal(SIGPIPE, SIG_IGN);  // a reader that has gone is an error to handle
       for (const std::string& each : to->headers) {
-        if (const auto checked = check_header(each); !checked) return wrong("--header: " + checked.error());
+        if (const auto checked = check_header(each); !checked)
+          return wrong("--header: " + checked.error() +
+                       (to->post ? ". A header for the service goes into the file of --post-headers" : ""));
       }
       return run(socket, *to);
     });
@@ -227,12 +253,11 @@ void add_shell_commands(Commands& commands) {
   CLI::App& worker =
       add("work", "Run a command for each message of a queue (work QUEUE -- COMMAND)", work_footer, run_work);
   worker.add_option("QUEUE", to->queue, "A queue's name")->required()->type_name("");
-  commands.take_words_after_dashes(
-      worker,
-      *worker.add_option("COMMAND", to->before_dashes, "A program and its arguments")
-           ->required()
-           ->type_name(""),
-      to->command);
+  CLI::Option* const command =
+      worker.add_option("COMMAND", to->before_dashes, "A program and its arguments, unless you give --post")
+          ->required()
+          ->type_name("");
+  commands.take_words_after_dashes(worker, *command, to->command);
   add_header(worker, *to, "A property of each result, such as 'Content-Type: text/plain'");
   worker.add_flag("--keep-headers", to->keeps_headers,
                   "Give each result the content type and encoding of its input");
@@ -240,12 +265,15 @@ void add_shell_commands(Commands& commands) {
       .add_option("--lease", to->lease,
                   "If this worker dies, its message is requeued after this time (default: 60s)")
       ->type_name("TIME");
-  worker.add_option("--concurrency", to->concurrency, "How many commands to run at once (default: 1)")
+  worker
+      .add_option("--concurrency", to->concurrency,
+                  "How many commands or requests to run at once (default: 1)")
       ->type_name("N")
       ->check(CLI::Range(1, concurrency_max));
   worker
       .add_option("--timeout", to->timeout,
-                  "Kill a command after this time, and count that as a crash (default: 0, which means never)")
+                  "End a command or a request after this time, and count that as a crash (default: 0, which "
+                  "means never)")
       ->type_name("TIME");
   worker
       .add_option("--retry-on", to->retry_on,
@@ -256,6 +284,19 @@ void add_shell_commands(Commands& commands) {
                   "Exit with 1 after N different messages have failed in a row (default: never)")
       ->type_name("N")
       ->check(CLI::Range(1, max_failures_max));
+  // CLI11 calls this before it looks for what is required.
+  const auto take_url = [to, command](const std::string& url) {
+    to->post = url;
+    command->required(false);
+  };
+  worker
+      .add_option_function<std::string>("--post", take_url,
+                                        "Post each message to this URL instead of running a command")
+      ->type_name("URL");
+  worker
+      .add_option("--post-headers", to->post_headers,
+                  "A file with headers for each request, such as 'Authorization: Bearer TOKEN'")
+      ->type_name("FILE");
   add_limit(worker, to->limit, "Stop after N messages");
   add_json(worker, to->json,
            "Print each outcome as JSON, and send the command's own output to standard error");

@@ -16,7 +16,7 @@ int work(const std::string& socket, const WorkOptions& options) {
   WorkShared shared{socket, options, WorkSignals(options.concurrency)};
   if (!shared.signals.is_open()) return fail_with(1, std::cerr, "cannot watch signals: " + errno_text(errno));
   // Before a message is taken: a restart loop would use up its queue's delivery limit.
-  if (const auto found = find_program(options.command.front()); !found)
+  if (const auto found = options.posts() ? Result<void>() : find_program(options.command.front()); !found)
     return fail_with(1, std::cerr, found.error());
   std::vector<std::thread> threads;
   try {

@@ -10,6 +10,8 @@
 // a program.
 //
 // The command starts when the payload is whole, so it never takes half of one for all of it.
+//
+// With --post, a request to a web service takes the command's place (service_poster.h).
 #pragma once
 
 #include <bitset>
@@ -22,16 +24,20 @@ namespace bellhop {
 struct WorkOptions {
   std::string queue;
   std::string target;                // of a receive that waits: path and query, encoded
-  std::vector<std::string> command;  // not empty
+  std::vector<std::string> command;  // empty with --post
   std::vector<std::string> result_headers;
   bool keeps_content_headers = false;  // a result has its input's content type and encoding
   uint64_t lease_ms = 0;
   size_t concurrency = 1;
-  uint64_t timeout_ms = 0;       // of one command; 0: none
-  std::bitset<256> retry_codes;  // exit codes
-  uint64_t limit = 0;            // of messages taken; 0: none
-  bool prints_json = false;      // a line for each message; the command prints to standard error instead
-  size_t failures_max = 0;       // of different messages in a row; 0: none
+  uint64_t timeout_ms = 0;          // of one command; 0: none
+  std::bitset<256> retry_codes;     // exit codes
+  uint64_t limit = 0;               // of messages taken; 0: none
+  bool prints_json = false;         // a line for each message; the command prints to standard error instead
+  size_t failures_max = 0;          // of different messages in a row; 0: none
+  std::string post_url{};           // empty: `command` runs
+  std::string post_headers_file{};  // empty: none
+
+  bool posts() const { return !post_url.empty(); }
 };
 
 // Blocks signals for good. Returns the exit code: 0 after a signal or the limit, 1 when it cannot work, or

@@ -32,7 +32,8 @@ struct WorkVerdict {
 };
 using VerdictKind = WorkVerdict::Kind;
 
-// For the worker's log. The rest of a reason is the command's standard error, which is there already.
+// For the worker's log. The rest of a reason is the command's standard error, which is there already, or a
+// service's answer, which may be a whole page.
 inline std::string gist_of(const std::string& reason) {
   return reason.substr(0, reason.find(':'));
 }

@@ -1,4 +1,5 @@
-// One worker of `bellhop work`: it receives a message, runs the command, and settles the message (work.h).
+// One worker of `bellhop work`: it receives a message, runs the command or posts the message, and settles it
+// (work.h).
 #pragma once
 
 #include <atomic>
@@ -7,6 +8,7 @@
 #include <string>
 
 #include "daemon/cli/shell/failure_streak.h"
+#include "daemon/cli/shell/service_state.h"
 #include "daemon/cli/shell/work.h"
 #include "daemon/cli/shell/work_signals.h"
 
@@ -20,6 +22,7 @@ struct WorkShared {
   std::atomic<uint64_t> turns = 0;  // begun so far; each ends with one message, so --limit bounds them
   std::atomic<bool> has_given_up = false, has_announced_stop = false;
   FailureStreak failures{};
+  ServiceState service{};  // with --post
 
   // Stops all workers after their messages, and prints the first such problem. `advice`: whole lines.
   void give_up(const std::string& problem, const std::string& advice = "");

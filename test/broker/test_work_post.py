@@ -1,0 +1,209 @@
+"""`bellhop work --post`: the request, what each answer makes of the message, results, and secrets."""
+
+import json
+import pathlib
+import ssl
+
+import pytest
+
+from support.bellhop import run_cli
+from support.certificates import Authority
+from support.publishing import KIB, MIB, count, pattern
+from support.rabbitmq import wait_until
+from support.web_service import Posting, WebService, answer, hang
+
+RESULT = "Bellhop-Result: true"
+TRACE = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
+
+def post(door, queue, service, messages, *options, **settings):
+    """The outcomes of so many messages, and the standard error."""
+    with service.listening(), Posting(door, queue, service.url, "-n", messages, *options, **settings) as work:
+        return work.outcomes(), work.errors
+
+
+def test_the_request_has_the_payload_and_its_headers_as_text(door):
+    door, service = door(), WebService(answer(204))
+    trick = "a\r\nX-Forged: 1\r\n\r\n"
+    door.direct.publish("", door.queue, pattern(2 * MIB), content_type="image/tiff", content_encoding="utf-8",
+                        message_id=trick, correlation_id="",
+                        headers={"traceparent": TRACE, "cloudEvents_id": trick, "note": trick})
+    door.direct.publish("", door.queue, b"", content_type=trick, content_encoding="gzip",
+                        headers={"long": trick * KIB})
+    assert post(door, door.queue, service, 2, env={"http_proxy": "http://127.0.0.1:1"})[0] == ["done"] * 2
+    first, second = service.requests
+    assert (first.line, first.body, second.body) == ("POST /jobs HTTP/1.1", pattern(2 * MIB), b"")
+    encoded = "a%0D%0AX-Forged: 1%0D%0A%0D%0A"
+    assert {"content-type": "image/tiff", "amqp-content-encoding": "utf-8", "amqp-message-id": encoded,
+            "amqp-correlation-id": "", "ce-id": encoded, "traceparent": TRACE,
+            "bellhop-queue": door.queue}.items() <= first.headers.items()
+    assert json.loads(first.headers["amqp-headers"])["note"] == trick
+    assert {"content-type": "application/octet-stream", "amqp-content-type": encoded,
+            "content-encoding": "gzip"}.items() <= second.headers.items()
+    assert json.loads(second.headers["amqp-headers"])["long"] == trick * KIB
+    assert "content-encoding" not in first.headers
+    assert not {"x-forged", "expect", "transfer-encoding", "bellhop-lease", "bellhop-more"} & {
+        *first.headers, *second.headers}
+    door.daemon.stop()
+    assert count(door.direct, door.queue) == 0
+
+
+def test_without_a_rule_every_failure_parks_the_message_with_its_reason(door):
+    door = door()
+    failures = [(answer(422, b"no such order\xff"), "status 422: no such order"), (answer(400), "status 400"),
+                (answer(410, b"x" * MIB), "status 410: xxx"), (answer(500, b"Oops"), "status 500: Oops"),
+                (answer(413), "limit for bodies"), (answer(999), "status 999"), (b"", "no whole answer"),
+                (answer(200, b"whole")[:-1], "no whole answer"), (b"HTTP/1.1 200 OK\r\n", "no whole answer"),
+                (answer(200, b"", *["Long: " + "x" * KIB] * 70), "headers exceed")]
+    for number in range(len(failures)):
+        door.direct.publish("", door.queue, b"%d" % number)
+    outcomes, _ = post(door, door.queue, WebService(*[each for each, _ in failures]), len(failures))
+    assert outcomes == ["parked"] * len(failures)
+    for number, (_, reason) in enumerate(failures):
+        parked = door.direct.get_wait(door.queue + ".parked")
+        assert parked.body == b"%d" % number and reason in str(parked.headers)
+
+
+def test_a_crash_is_retried_a_refusal_is_undone_and_a_limit_only_parks(http_shop):
+    shop = http_shop({"name": "reserve", "undo": True}, "charge", retry=["50ms"])
+
+    def charge(answers, outcomes, *options, headers=None):
+        shop.start(b"order", headers)
+        shop.settle(shop.receive("reserve"), "next", b"order")
+        service = WebService(*answers)
+        assert post(shop.door, shop.queue("charge"), service, len(outcomes), *options)[0] == outcomes
+        return service.requests
+
+    for crash in answer(408), answer(409), answer(500), answer(504), b"":
+        first, second = charge([crash, answer(204)], ["retried", "done"])
+        assert (first.headers["bellhop-attempt"], second.headers["bellhop-attempt"]) == ("1", "2")
+        assert first.headers["bellhop-step"] == "charge" and first.headers["bellhop-run"]
+    for status in 413, 415, 431:
+        charge([answer(status)], ["parked"])
+    charge([answer(400)], ["parked"], headers={"Amqp-Headers": json.dumps({"long": "x" * 9000})})
+    assert count(shop.direct, shop.queue("reserve.undo")) == 0
+    charge([answer(422, b"card declined")], ["undone"])
+    assert shop.take("reserve.undo").headers["bellhop-reason"].endswith("status 422: card declined")
+    charge([hang], ["retried", "undone"], "--timeout", "300ms")
+    assert "--timeout" in shop.take("reserve.undo").headers["bellhop-reason"]
+
+
+def test_only_a_body_that_is_called_the_result_replaces_the_payload(http_shop):
+    shop = http_shop("one", "two")
+    late = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nOK\r\n0\r\nBellhop-Result: true\r\n\r\n"
+    hint = b"HTTP/1.1 103 Early Hints\r\nBellhop-Result: true\r\n\r\n"
+    cases = [(answer(200, b"OK", "Content-Type: text/html"), b"order", "text/csv"),
+             (answer(204), b"order", "text/csv"), (late, b"order", "text/csv"),
+             (hint + answer(200, b"OK"), b"order", "text/csv"),
+             (answer(200, b"{}", RESULT, "Content-Type: application/json"), b"{}", "application/json"),
+             (answer(200, b"", RESULT), b"", None)]
+    for _ in cases:
+        shop.start(b"order", {"Content-Type": "text/csv"})
+    outcomes, errors = post(shop.door, shop.queue("one"), WebService(*[case[0] for case in cases]), len(cases))
+    assert outcomes == ["done"] * len(cases) and errors.count(RESULT) == 1
+    for _, body, content_type in cases:
+        message = shop.receive("two")
+        assert (message.body, message.headers.get("content-type")) == (body, content_type)
+        shop.settle(message, "ack")
+
+
+def test_half_a_result_never_goes_on(http_shop):
+    shop = http_shop("one", "two", retry=["50ms"])
+    shop.start()
+    service = WebService(answer(200, b"a long result", RESULT)[:-1], answer(503, b"wait", RESULT),
+                         answer(200, b"short", RESULT))
+    assert post(shop.door, shop.queue("one"), service, 2)[0] == ["retried", "done"]
+    assert shop.take("two").body == b"short"
+
+
+def test_an_answer_sets_headers_also_where_it_cannot_change_the_payload(http_shop):
+    shop = http_shop({"name": "one", "payload": "read"}, "two")
+    service = WebService(answer(200, b"other", RESULT, 'Amqp-Headers: {"payment":7}', "Set-Cookie: a=b"),
+                         answer(204, b"", "Bellhop-End: true"),
+                         answer(204, b"", 'Amqp-Headers: {"bellhop-reason":"x"}'),
+                         answer(204, b"", "Amqp-Type: a\rb"))
+    for _ in range(4):
+        shop.start()
+    outcomes, errors = post(shop.door, shop.queue("one"), service, 4, "-H", "Amqp-Type: Order")
+    assert outcomes == ["done", "done", "parked", "parked"] and "result is ignored" in errors
+    message = shop.receive("two")
+    headers = json.loads(message.headers["amqp-headers"])
+    assert (message.body, message.headers["amqp-type"], headers["payment"]) == (b"order", "Order", 7)
+    assert "cookie" not in str(headers).lower() and count(shop.direct, shop.queue("two")) == 0
+    shop.settle(message, "ack")
+
+
+def test_a_result_above_the_limit_parks_the_message(door, name):
+    pipeline = name("line")
+    door = door({"limits": {"message_bytes": "1MiB"},
+                 "pipelines": {pipeline: {"steps": ["one", "two"], "declare": True}},
+                 "routes": [{"name": "orders", "slip": {"pipeline": pipeline}}]})
+    wait_until(lambda: door.post("/v1/routes/orders", b"order").status == 204, what="the pipeline's queues")
+    assert post(door, f"{pipeline}.one", WebService(answer(200, bytes(MIB + 1), RESULT)), 1)[0] == ["parked"]
+    assert door.direct.get_wait(f"{pipeline}.one.parked").body == b"order"
+
+
+def test_a_new_token_ends_the_wait_and_no_secret_is_shown(door, tmp_path):
+    door, file = door(), tmp_path / "headers"
+    file.write_bytes(b"\xef\xbb\xbfAuthorization: Bearer old-s3cret\r\n\r\nContent-Type: text/csv\r\n")
+    door.direct.publish("", door.queue, b"x", content_type="text/plain")
+
+    def quote(request):
+        token = request.headers["authorization"]
+        return answer(401 if "old" in token else 422, f"{token} may not order".encode())
+
+    service = WebService(quote)
+    with service.listening(), Posting(door, door.queue, service.url + "?key=k3y", "--post-headers", file,
+                                      "-n", 1) as work:
+        work.wait_error("status 401; check the credentials")
+        assert b"s3cret" not in pathlib.Path(f"/proc/{work.process.pid}/cmdline").read_bytes()
+        file.write_text("Bearer half-s3cret")
+        work.wait_error("line 1")
+        file.write_text("Authorization: Bearer new-s3cret")
+        assert work.outcomes() == ["parked"]
+        shown = work.errors + work.output + str(door.daemon.log)
+    reason = str(door.direct.get_wait(door.queue + ".parked").headers)
+    assert "may not order" in reason and "s3cret" not in shown + reason and "k3y" not in shown
+    first = service.requests[0]
+    assert (first.line, first.headers["content-type"]) == ("POST /jobs?key=k3y HTTP/1.1", "text/csv")
+
+
+def test_https_needs_a_trusted_certificate(door, tmp_path):
+    door, authority = door(), Authority(tmp_path)
+    identity, context = authority.issue("service", names=["127.0.0.1"]), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(identity.cert, identity.key)
+    for _ in range(2):
+        door.direct.publish("", door.queue, b"x")
+    service = WebService(answer(204), b"", tls=context)
+    with service.listening(), Posting(door, door.queue, service.url) as work:
+        work.wait_error("certificate")
+    assert not service.requests
+    assert post(door, door.queue, service, 2, env={"SSL_CERT_FILE": authority.ca})[0] == ["done", "parked"]
+
+
+def test_max_failures_counts_failures_but_no_waits(door):
+    door = door()
+    for number in range(4):
+        door.direct.publish("", door.queue, b"%d" % number)
+    service = WebService(answer(503), answer(503), answer(204), answer(500))
+    with service.listening(), Posting(door, door.queue, service.url, "--max-failures", 2) as work:
+        assert work.outcomes(exit_code=1) == ["done", "parked", "parked"] and "Check the service" in work.errors
+
+
+URL = "http://127.0.0.1:1/"
+
+
+@pytest.mark.parametrize("options, hint", [
+    (["--post", ""], "write a URL"), (["--post", "127.0.0.1:1/s3cret"], "write a URL"),
+    (["--post", "file:///s3cret"], "write a URL"), (["--post", "http://app:s3cret@127.0.0.1:1/"], "--post-headers"),
+    (["--post", "http://127.0.0.1:99999/"], "port"), (["--post", URL + "a b"], "percent-encode"),
+    (["--post", URL, "--", "cat"], "not both"), (["--post", URL, "--retry-on", "1"], "--retry-on"),
+    (["--post", URL, "--keep-headers"], "--keep-headers"), (["--post-headers", "FILE", "--", "cat"], "--post"),
+    (["--post", URL, "-H", "Authorization: s3cret"], "--post-headers"),
+    (["--post", URL, "--post-headers", "FILE"], "line 2"),
+    (["--post", URL, "--post-headers", "/no/such/file"], "/no/such/file")])
+def test_wrong_usage_is_explained_without_the_secret(tmp_path, options, hint):
+    file = tmp_path / "headers"
+    file.write_text("A: b\ns3cret\n")
+    done = run_cli("work", "jobs", "--socket", tmp_path / "none", *[file if x == "FILE" else x for x in options])
+    assert done.returncode == 2 and hint in done.stderr and "s3cret" not in done.stderr, done.stderr
