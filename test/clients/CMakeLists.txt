@@ -67,7 +67,7 @@ set(places BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_client> BELL
 bellhop_python_tests(clients ${places} EXCEPT spool_rounds defaults_by_release default_overruns generated_losses steady_publishers)
 # It starts a broker twenty times.
 bellhop_python_tests(long ${places} ONLY spool_rounds)
-bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY defaults http_clients spool_outages worker_restarts)
+bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY defaults http_clients spool_outages web_services worker_restarts)
 # These run some 70 and 90 programs at once.
 set_tests_properties(long/defaults long/spool_outages PROPERTIES RUN_SERIAL ON)
 # These hold losses against those of a direct connection, which needs a machine that does little else.
