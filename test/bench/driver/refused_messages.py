@@ -25,11 +25,11 @@ EVENT_COUNT, STRAGGLERS_S = 3600, 20
 MANY, FEW, LATE_S, PEAK_MIB_MAX = 1_000_000, 100_000, 120, 64
 
 
-def distant_broker(bench):
+def distant_broker(bench, round_trip_s=ROUND_TRIP_S):
     [port] = processes.free_ports(1)
     log_path = os.path.join(bench.folder, f"relay-{port}")
     relay = processes.start([sys.executable, os.path.join(os.path.dirname(__file__), "relay.py"),
-                             *map(str, (port, bench.broker.port, 0, ROUND_TRIP_S))], log_path)
+                             *map(str, (port, bench.broker.port, 0, round_trip_s))], log_path)
     processes.wait_until(lambda: processes.accepts(f"tcp:127.0.0.1:{port}"), "the relay", relay, log_path)
     return f"127.0.0.1:{port}"
 
