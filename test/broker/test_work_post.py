@@ -198,7 +198,8 @@ URL = "http://127.0.0.1:1/"
     (["--post", "file:///s3cret"], "write a URL"), (["--post", "http://app:s3cret@127.0.0.1:1/"], "--post-headers"),
     (["--post", "http://127.0.0.1:99999/"], "port"), (["--post", URL + "a b"], "percent-encode"),
     (["--post", URL, "--", "cat"], "not both"), (["--post", URL, "--retry-on", "1"], "--retry-on"),
-    (["--post", URL, "--keep-headers"], "--keep-headers"), (["--post-headers", "FILE", "--", "cat"], "--post"),
+    (["--post", URL, "--keep-headers"], "--keep-headers"),
+    (["--post-headers", "FILE", "--", "cat"], "needs --post URL"),
     (["--post", URL, "-H", "Authorization: s3cret"], "--post-headers"),
     (["--post", URL, "--post-headers", "FILE"], "line 2"),
     (["--post", URL, "--post-headers", "/no/such/file"], "/no/such/file")])

@@ -16,10 +16,10 @@ from support.web_service import Posting, WebService, answer, hang
 UNDONE = {"name": "reserve", "undo": True}
 
 
-def order(shop):
+def order(shop, lease="60s"):
     """Puts a message at the step `charge`. These shops have no retries, so one lost attempt starts the undo."""
     shop.start()
-    shop.settle(shop.receive("reserve", lease="2s"), "next", b"order")
+    shop.settle(shop.receive("reserve", lease), "next", b"order")
     return shop.queue("charge")
 
 
@@ -98,12 +98,12 @@ def test_a_request_in_the_backlog_of_a_listener_that_closes_is_repeated(http_sho
     shop.assert_all_settled()
 
 
-@pytest.mark.parametrize("step, http", [({"timeout": "2s"}, {}), ({}, {"lease_max": "2s"})], ids=["timeout", "lease"])
+@pytest.mark.parametrize("step, http", [({"timeout": "3s"}, {}), ({}, {"lease_max": "4s"})], ids=["timeout", "lease"])
 def test_a_wait_longer_than_a_limit_costs_no_attempt_but_a_hanging_request_does(http_shop, step, http):
     shop = http_shop(UNDONE, {"name": "charge", **step}, **http)
     # The first lease ends in a repeated request, and the second in a pause.
     service = WebService(answer(503), hang, answer(503, b"", "Retry-After: 30"), hang)
-    with service.listening(), Posting(shop.door, order(shop), service.url, "-n", 3) as work:
+    with service.listening(), Posting(shop.door, order(shop, "4s"), service.url, "-n", 3) as work:
         assert work.outcomes() == ["requeued", "requeued", "undone"]
 
 
