@@ -172,6 +172,7 @@ inline constexpr std::string_view key_paths[] = {
   "role",
   "role.starts",
   "role.serves",
+  "role.reads_runs",
   "slip",
   "slip.allowed_exchanges",
   "slip.envelope",

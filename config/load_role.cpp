@@ -1,4 +1,4 @@
-// role: the pipelines that this service starts, and the queues that it consumes.
+// role: the pipelines that this service starts, the queues that it consumes, and whether it reads runs.
 #include "config/load_sections.h"
 #include "config/names.h"
 #include "config/topic.h"
@@ -56,6 +56,7 @@ void load_role(Section& root, Config& config) {
       item.warning("is not the queue of a step: did you mean " + quoted(meant) + "?");
     role.serves.push_back(*name);
   }
+  if (const auto reads = section.find("reads_runs")) role.reads_runs = reads->boolean().value_or(true);
   section.finish();
 }
 

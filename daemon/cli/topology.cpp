@@ -7,6 +7,7 @@
 #include "daemon/broker/broker_client.h"
 #include "daemon/topology/documents.h"
 #include "daemon/topology/patterns.h"
+#include "proto/run_event.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -53,6 +54,10 @@ void print_permissions(const std::vector<config::Loaded>& files, bool as_json, s
     print_problem(err, "the file has no `role`, so these cover all its pipelines and queues");
     for (const config::Pipeline& pipeline : file.config.pipelines) whole_pipelines.insert(pipeline.name);
   }
+  if (needs.read.contains(std::string(proto::run_stream)))
+    print_problem(err,
+                  "the read permission on bellhop.runs reveals the runs of all services in the virtual host, "
+                  "with their failure reasons; `role.reads_runs: false` withholds it");
   Json all;
   for (const auto& [kind, names] : needs.by_kind()) {
     const std::string pattern = permission_pattern(*names, whole_pipelines);

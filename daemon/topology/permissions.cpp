@@ -79,7 +79,7 @@ class RoleNeeds {
     const Declaration stream = run_stream_declaration(config_.runs_keep_ms);
     declare({stream}, "track runs");
     put_into(stream.name, "track runs");
-    needs_.read.emplace(stream.name, "show runs");
+    if (!config_.role || config_.role->reads_runs) needs_.read.emplace(stream.name, "show runs");
   }
 
   void serve(const config::QueuePlan& plan) {

@@ -181,10 +181,15 @@ bool try_role(const config::Config& config, BrokerClient& connection, const std:
   for (const std::string& name : exchanges_of_publishers(config)) {
     if (!needs.write.contains(name) && !trial.may_write(name, readable)) unwritable.push_back(name);
   }
+  const bool reads_withheld_runs = config.role && !config.role->reads_runs &&
+                                   trial.may_read(std::string(proto::run_stream)).value_or(false);
   if (!trial.loss().empty()) {
     findings.fail(check, place + trial.loss(), "see the broker's log");
     return false;
   }
+  if (reads_withheld_runs)
+    findings.warn(check, place + "the user may read bellhop.runs, although role.reads_runs is false",
+                  "replace the user's permissions with those that `bellhop topology --permissions` prints");
   for (const auto& [need, names] : lacks)
     findings.fail(check,
                   fmt::format("{}the user may not {} {}, so bellhop cannot {}", place, need.second,
