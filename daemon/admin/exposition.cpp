@@ -354,8 +354,11 @@ void add_spool(Families& out, const AdminSources& sources) {
   out.add(spool.waiting + spool.set_aside, {{"id", sources.spool_id}});
   out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.", spool.bytes);
   out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.", spool.bytes_max);
+  const SpoolRoom room = sources.spool_room(spool, *sources.config());
   out.gauge("bellhop_spool_room_bytes", "What the spool can still take, by spool.max_bytes and by its disk.",
-            sources.spool_room_bytes(spool));
+            room.bytes);
+  out.gauge("bellhop_spool_payloads_refused", "1: the spool's disk is too full for any local payload.",
+            room.refuses_payloads ? 1.0 : 0.0);
   out.gauge("bellhop_spool_oldest_seconds", "The age of the oldest message that waits.",
             seconds_of(spool.oldest_age_ms));
   out.gauge("bellhop_spool_failing", "1: the spool's disk is full or cannot be written.",

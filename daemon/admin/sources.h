@@ -50,9 +50,10 @@ struct AdminSources {
   std::function<SpoolState()> spool;
   std::function<std::future<std::string>(std::string request)> ask_spool;
   std::string spool_id;  // empty without a spool
-  // What the spool can still take, by spool.max_bytes and by its disk as it is now. Only the admin server's
-  // thread may ask, which then waits a moment for the disk.
-  std::function<uint64_t(const SpoolState&)> spool_room_bytes = [](const SpoolState&) { return uint64_t{0}; };
+  // With the disk as it is now. Only the admin server's thread may ask, which then waits a moment for the
+  // disk.
+  std::function<SpoolRoom(const SpoolState&, const config::Config&)> spool_room =
+      [](const SpoolState&, const config::Config&) { return SpoolRoom(); };
   std::chrono::system_clock::time_point started_at = std::chrono::system_clock::now();
 };
 

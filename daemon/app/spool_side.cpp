@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "config/always_spooled.h"
 #include "daemon/app/spool_claims.h"
 #include "daemon/app/spool_requests.h"
 #include "daemon/log/log_line.h"
@@ -126,11 +127,15 @@ RenewPayloads SpoolSide::renewer() const {
 void SpoolSide::show_in(AdminSources& sources) {
   if (spool_ == nullptr) return;
   sources.spool = [this] { return spool_->state(); };
-  sources.spool_room_bytes = [this, watch = std::make_shared<DiskWatch>()](const SpoolState& state) {
-    const uint64_t allowed_bytes = state.bytes_max - std::min(state.bytes, state.bytes_max);
+  sources.spool_room = [this, watch = std::make_shared<DiskWatch>()](const SpoolState& state,
+                                                                     const config::Config& config) {
+    SpoolRoom room{state.bytes_max - std::min(state.bytes, state.bytes_max)};
     const auto disk = watch->space_of("spool", [path = spool_->path()] { return read_spool_disk(path); });
-    return disk ? std::min(allowed_bytes, spool_disk_room_bytes(*disk, spool_->reusable_bytes()))
-                : allowed_bytes;
+    if (!disk) return room;
+    room.bytes = std::min(room.bytes, spool_disk_room_bytes(*disk, spool_->reusable_bytes()));
+    room.refuses_payloads =
+        config::has_local_payloads(config) && disk->free_bytes <= spool_payloads_free_bytes_min;
+    return room;
   };
   sources.spool_id = id_of_spool(*spool_);
   sources.ask_spool = [this](std::string request) { return ask(std::move(request)); };

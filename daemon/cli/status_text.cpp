@@ -132,10 +132,11 @@ std::string spool(const Json& status) {
   const auto bytes = spool.at("bytes").get<uint64_t>(), bytes_max = spool.at("max_bytes").get<uint64_t>();
   const uint64_t room_bytes = spool.value("room_bytes", bytes_max);  // an older daemon does not tell
   return fmt::format(
-      "spool         {} of {}{}; {} appended, {} forwarded{}\n", size_text(bytes), size_text(bytes_max),
+      "spool         {} of {}{}{}; {} appended, {} forwarded{}\n", size_text(bytes), size_text(bytes_max),
       bytes + room_bytes < bytes_max ? ", but its disk has room for only " + size_text(room_bytes) + " more"
                                      : "",
-      count(spool.at("appended")), count(spool.at("forwarded")),
+      spool.value("payloads_refused", false) ? "; no room for payloads" : "", count(spool.at("appended")),
+      count(spool.at("forwarded")),
       discarded == 0 ? "" : fmt::format(", of which {} reached no queue", count(spool.at("discarded"))));
 }
 

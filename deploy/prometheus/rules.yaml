@@ -407,17 +407,19 @@ groups:
             or for an upload, and the log says why."
           runbook: docs/spool.md#monitoring
       - alert: BellhopSpoolFills
-        # The room is what both spool.max_bytes and the disk allow. The last line finds an empty spool on a full disk.
+        # The room is what both spool.max_bytes and the disk allow. The third condition finds an empty spool on a full disk.
         expr: >-
           bellhop_spool_bytes > 0.75 * bellhop_spool_max_bytes
           or bellhop_spool_bytes > 3 * bellhop_spool_room_bytes
           or (bellhop_spool_room_bytes < 16 * 1024 * 1024
           and bellhop_spool_bytes + bellhop_spool_room_bytes < bellhop_spool_max_bytes)
+          or min_over_time(bellhop_spool_payloads_refused[2m]) == 1
         labels: { severity: page }
         annotations:
           summary: "The spool of bellhop at {{ $labels.instance }} is three quarters full, or its disk is nearly full"
-          description: "At 90 % of spool.max_bytes publishers are blocked, and a full disk nacks them. Repair the broker.
-            `bellhop status` says whether to make room on the disk, or to raise spool.max_bytes and reload."
+          description: "At 90 % of spool.max_bytes publishers are blocked, and a full disk nacks them. With `spool.when: always`,
+            large publishes are nacked from 64 MiB of free disk space on. Repair the broker if it is down. `bellhop status` says
+            whether to make room on the disk, or to raise spool.max_bytes and reload."
           runbook: docs/troubleshooting.md#the-spool-fills-up
       - alert: BellhopSpoolFails
         expr: bellhop_spool_failing > 0 or bellhop_spool_damaged_files > 0

@@ -14,6 +14,7 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import http.client
+import pathlib
 import re
 import socket
 import tempfile
@@ -25,6 +26,7 @@ from support.admin import Admin
 from support.alert_rules import RULES, firings
 from support.amqp.errors import AmqpError
 from support.bellhop import Bellhop, run_cli, short_waits
+from support.disks import Mount
 from support.proxy import Proxy
 from support.rabbitmq import Node, free_port, wait_until
 from support.retries import nack
@@ -123,7 +125,8 @@ class Worker(threading.Thread):
 class Service:
     """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
 
-    def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None, spools=False):
+    def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None, spools=False,
+                 disk_size=None):
         self.name, self.broker, self.stack, self.burst = name, broker, stack, burst
         self.looking, self.looked_at, self.seen = threading.Lock(), 0, {}
         self.bucket = stack.enter_context(S3Proxy(s3.address))
@@ -145,7 +148,7 @@ class Service:
             "pipelines": {name: {"declare": True, "advance": "ack", "steps": self.steps}},
             "routes": [{"name": "scans", "match": {"exchange": "scans"}, "slip": {"pipeline": name}}]}
         self.links = []
-        self.start_sidecar(self.publisher_side, self.remote_site() if spools else {})
+        self.start_sidecar(self.publisher_side, self.remote_site(disk_size) if spools else {})
         self.start_sidecar(self.worker_side)
         stack.callback(self.disconnect)
         self.connect()
@@ -153,11 +156,13 @@ class Service:
     def queue(self, step):
         return self.steps[0].get("queue", f"{self.name}.ocr") if step == "ocr" else f"{self.name}.{step}"
 
-    def remote_site(self):
+    def remote_site(self, disk_size):
         """The sections of a publisher that always spools, and reaches the broker and the bucket through `links`."""
         self.links = to_broker, to_bucket = [self.stack.enter_context(Proxy(each)) for each in (
             self.broker.node.address, f"127.0.0.1:{self.bucket.port}")]
         folder = self.stack.enter_context(tempfile.TemporaryDirectory())
+        if disk_size:
+            folder = self.disk = self.stack.enter_context(Mount.tmpfs(pathlib.Path(folder, "disk"), disk_size)).folder
         store = {**self.config["stores"]["claims"], "endpoint": f"http://{to_bucket.address}"}
         return {"broker": {**self.config["broker"], "url": to_broker.url}, "stores": {"claims": store},
                 "spool": {"path": f"{folder}/spool", "when": "always"},

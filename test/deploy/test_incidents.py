@@ -1,7 +1,7 @@
 """All that an operator sees in an incident: the problems of `status`, and the alerts of deploy/prometheus/rules.yaml.
 
 Each row is rehearsed once, side by side with the others. incidents.py explains the timelines. Only the label `long`
-has the sparse and the scattered rows.
+has the sparse and the scattered rows, and the controls.
 """
 
 import concurrent.futures
@@ -19,6 +19,7 @@ import pytest
 from incidents import ONSET_S, TIMEOUT_S, Broker, Service, Timeline, Worker
 from support import amqp
 from support.amqp.errors import AmqpError
+from support.disks import needs_root
 from support.http import Door
 from support.rabbitmq import wait_until
 from support.s3 import S3rver
@@ -341,6 +342,12 @@ def permit_step(service):
     service.workers["redact"] = Worker(service, "redact")
 
 
+def leave_50_mib_free(service):
+    disk = os.statvfs(service.disk)
+    with (service.disk / "logs").open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, disk.f_bavail * disk.f_frsize - (50 << 20))
+
+
 def deploy(service):
     """The new pods start before the old ones stop, and the old workers finish their jobs."""
     old_workers, old_publisher, old_sides = dict(service.workers), service.publisher, list(service.sidecars)
@@ -375,6 +382,7 @@ class Incident:
     patience_s: int = 0  # for so long, no alert may fire
     is_busy: bool = True
     is_scattered: bool = False
+    is_control: bool = False  # of the row before it
     disturbs_broker: bool = False
     options: dict = dataclasses.field(default_factory=dict)  # of Service
 
@@ -403,6 +411,8 @@ def also_scattered(incident):
 
 # These rows shorten the 10 s after which a wait is a problem. A busy machine may then cause one at either sidecar.
 SHORT_WAITS = {"waits": {"long_wait": 1000}}
+# It is far smaller than spool.max_bytes.
+SMALL_DISK = {"spools": True, "disk_size": "80m"}
 # A queue without a consumer is NO WORKER? until the second look.
 FIRST_LOOK = on_both("no worker?")
 # The message that began the incident is the only one so far, and its worker has it.
@@ -503,9 +513,14 @@ INCIDENTS = [
                  {"HopsFail", "Waits", "StepStalls", "FailuresRecur"}, ("ocr",), options=SHORT_WAITS),
         onset={"filled": ()}),
     *also_sparse(Incident("rolling-deployment", deploy)),
+    Incident("spool-disk-refuses-payloads", leave_50_mib_free, is_nacked,
+             lambda service: (service.disk / "logs").unlink(), {"publisher": {"low on space"}},
+             says=r"LOW ON SPACE +the spool's disk has at most 64 MiB free",
+             alerts={"SpoolFills", "PublishesFail", "FailuresRecur"}, options=SMALL_DISK),
+    Incident("spool-disk-is-only-small", message=is_forwarded, is_control=True, options=SMALL_DISK),
 ]
 if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):
-    INCIDENTS = [each for each in INCIDENTS if not each.name.endswith(("-sparse", "-scattered"))]
+    INCIDENTS = [each for each in INCIDENTS if not (each.is_control or each.name.endswith(("-sparse", "-scattered")))]
 
 
 def rehearse(incident, broker, s3):
@@ -561,7 +576,8 @@ def fired(selected, rehearsals, tmp_path_factory):
     return {each.lasting_s: each.alerts(whole if each is HOUR else busy, folder) for each in [HOUR, *BRIEF]}
 
 
-@pytest.mark.parametrize("incident", INCIDENTS, ids=lambda each: each.name)
+@pytest.mark.parametrize("incident", [
+    pytest.param(each, id=each.name, marks=[needs_root] if "disk_size" in each.options else []) for each in INCIDENTS])
 def test_an_incident_causes_exactly_its_problems_and_alerts(incident, rehearsals, fired):
     seen = rehearsals[incident.name].result().seen
     assert {problem: text for problem, text in seen.items() if not incident.lists(*problem)} == {}

@@ -105,6 +105,19 @@ def test_an_empty_spool_is_well_until_somebody_else_fills_its_disk(disk, start, 
     assert [(each.name, each.labels["instance"]) for each in alerts] == [("SpoolFills", "full")]
 
 
+@needs_root
+@pytest.mark.parametrize("when, offloads", [("always", True), ("always", False), ("outage", True)])
+def test_only_a_file_with_local_payloads_is_warned_at_64_mib(disk, bellhop, when, offloads):
+    route = {"name": "all", "durability": "spool", "claim_check": {"enabled": offloads}}
+    daemon = bellhop(config_for(disk / "spool", {"url": NO_BROKER}, {"when": when}, routes=[route]))
+    for free_bytes, is_refusing in (65 * MIB, False), (64 * MIB, when == "always" and offloads):
+        (disk / "other").unlink(missing_ok=True)
+        leave_free(disk, free_bytes)
+        wait_until(lambda: abs(room(daemon) - (free_bytes - 16 * MIB)) < MIB / 2, what="the new room")
+        assert spool_problems(daemon) == ({"low on space"} if is_refusing else set())
+        assert scrape(daemon)["bellhop_spool_payloads_refused", ""] == is_refusing
+
+
 def test_doctor_repeats_why_status_sent_you_there(start, tmp_path):
     write_spool(tmp_path / "spool", [message("key", bytes(100_000))] * 10)
     (tmp_path / "spool" / "messages-9.db.damaged").touch()

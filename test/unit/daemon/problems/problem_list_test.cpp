@@ -49,6 +49,8 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
        "low on space|warning|spool|bellhop doctor"},
       {R"("spool": {"bytes": 0, "room_bytes": 0, "max_bytes": 1})",
        "low on space|warning|spool|bellhop doctor"},
+      {R"("spool": {"room_bytes": 0, "max_bytes": 1, "payloads_refused": true})",
+       "low on space|warning|spool|bellhop doctor"},
       {R"("spool": {"damaged_files": 1})", "damaged|error|spool|bellhop doctor"},
       {R"("depths": {"vhosts": [], "findings": [], "missing": [{"vhost": "v", "items": ["queue q"]}]})",
        "missing|critical|vhost v|bellhop topology"},
