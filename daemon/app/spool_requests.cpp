@@ -1,5 +1,6 @@
 #include "daemon/app/spool_requests.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "daemon/log/log_line.h"
@@ -60,6 +61,15 @@ Result<void> read_page(SpoolAdmin& admin, const SpoolRequest& request, SpoolAnsw
   return {};
 }
 
+void add_refusal(SpoolEntry& entry, const SpoolState& state) {
+  const auto lane = std::ranges::find(state.vhosts, entry.vhost, &SpoolCounts::vhost);
+  if (entry.is_set_aside || !entry.upload_route.empty() || lane == state.vhosts.end()) return;
+  const auto refusal = std::ranges::find_if(lane->refusals, [&entry](const SpoolRefusal& each) {
+    return each.exchange == entry.exchange && (!each.routing_key || each.routing_key == entry.routing_key);
+  });
+  if (refusal != lane->refusals.end()) entry.refusal = refusal->reason;
+}
+
 Result<SpoolRequest> decode_request(const std::string& bytes) {
   try {
     const RequestJson json = RequestJson::from_cbor(bytes);
@@ -91,7 +101,9 @@ Result<SpoolAnswer> answer(DiskSpool& spool, const SpoolRequest& request) {
   } else {
     return Error{"there is no action '" + request.action + "', allowed: list, read, retry, drop"};
   }
-  out.damaged_files = spool.state().damaged_files;
+  const SpoolState state = spool.state();
+  for (SpoolEntry& entry : out.entries) add_refusal(entry, state);
+  out.damaged_files = state.damaged_files;
   return out;
 }
 
@@ -111,6 +123,7 @@ std::string answer_encoded(DiskSpool& spool, const std::string& request) {
     if (!entry.upload_route.empty()) entries[i]["upload_route"] = entry.upload_route;
     if (!entry.local_store.empty()) entries[i]["local_store"] = entry.local_store;
     if (entry.is_damaged) entries[i]["is_damaged"] = true;
+    if (!entry.refusal.empty()) entries[i]["refusal"] = entry.refusal;
   }
   return cbor_of({{"entries", std::move(entries)},
                   {"messages", std::move(messages)},
@@ -141,6 +154,7 @@ Result<SpoolAnswer> decode_spool_answer(const std::string& bytes) {
       entry.upload_route = sent.value("upload_route", std::string());
       entry.local_store = sent.value("local_store", std::string());
       entry.is_damaged = sent.value("is_damaged", false);
+      entry.refusal = sent.value("refusal", std::string());
     }
     out.still_damaged = json.value("still_damaged", uint64_t{0});
     json.at("changed").get_to(out.changed);

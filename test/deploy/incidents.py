@@ -126,7 +126,7 @@ class Service:
     """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
 
     def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None, spools=False,
-                 disk_size=None):
+                 disk_size=None, keeps_forwarding=False):
         self.name, self.broker, self.stack, self.burst = name, broker, stack, burst
         self.looking, self.looked_at, self.seen = threading.Lock(), 0, {}
         self.bucket = stack.enter_context(S3Proxy(s3.address))
@@ -148,6 +148,7 @@ class Service:
             "pipelines": {name: {"declare": True, "advance": "ack", "steps": self.steps}},
             "routes": [{"name": "scans", "match": {"exchange": "scans"}, "slip": {"pipeline": name}}]}
         self.links = []
+        self.ages = AGES[:1] if keeps_forwarding else AGES  # a stall that has grown by chance is none
         self.start_sidecar(self.publisher_side, self.remote_site(disk_size) if spools else {})
         self.start_sidecar(self.worker_side)
         stack.callback(self.disconnect)
@@ -309,15 +310,15 @@ class Timeline:
     def moments(self):
         return [0, ONSET_S, ONSET_S + SCRAPE_S, self.recovery_s, self.recovery_s + SCRAPE_S, self.end_s]
 
-    def values(self, name, recorded, is_busy, is_scattered):
+    def values(self, name, recorded, is_age, is_busy, is_scattered):
         """A value for each scrape. None in `recorded`: the series was not there."""
         moments, values, aged_s = self.moments(), [], 0
         for begin, end, first, last in zip(moments, moments[1:], recorded, recorded[1:]):
             rises = name.endswith(("_total", "_count", "_bucket")) and None not in (first, last)
-            ages = name in AGES and first and last and last > first
+            ages = is_age and first and last and last > first
             for at in range(begin, end, SCRAPE_S):
                 share = (at - begin) / (end - begin)
-                if name in AGES and first:
+                if is_age and first:
                     values.append(first + aged_s + (at - begin if ages else 0))
                 elif is_scattered:
                     values.append(first + int((last - first) * share) if rises else first)
@@ -342,7 +343,8 @@ class Timeline:
                 continue
             job = "rabbitmq" if target == "broker" else "bellhop"
             own = f'namespace="{service.name}",job="{job}",instance="{service.name}-{target}"'
-            yield {"series": f"{name}{{{own},{labels}}}", "values": self.values(name, recorded, is_busy, is_scattered)}
+            yield {"series": f"{name}{{{own},{labels}}}",
+                   "values": self.values(name, recorded, name in service.ages, is_busy, is_scattered)}
 
     def alerts(self, services, folder):
         """{service's name: [Firing]} for all alerts that fire. `services`: (service, is_busy, is_scattered)."""

@@ -348,6 +348,23 @@ def leave_50_mib_free(service):
         os.posix_fallocate(file.fileno(), 0, disk.f_bavail * disk.f_frsize - (50 << 20))
 
 
+def is_spooled_and_forbidden_among_others(service):
+    with amqp.connect(service.sidecars[service.publisher_side].socket, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.call("confirm.select")
+        channel.publish("amq.direct", "", b"small")
+        channel.expect("basic.ack")
+    passes(service)
+
+
+def permit_exchange(service):
+    with amqp.connect(service.broker.node.address, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.declare(f"events-{service.name}", durable=True)
+        channel.call("queue.bind", queue=f"events-{service.name}", exchange="amq.direct")
+    service.broker.node.set_permissions(service.name)
+
+
 def deploy(service):
     """The new pods start before the old ones stop, and the old workers finish their jobs."""
     old_workers, old_publisher, old_sides = dict(service.workers), service.publisher, list(service.sidecars)
@@ -518,6 +535,10 @@ INCIDENTS = [
              says=r"LOW ON SPACE +the spool's disk has at most 64 MiB free",
              alerts={"SpoolFills", "PublishesFail", "FailuresRecur"}, options=SMALL_DISK),
     Incident("spool-disk-is-only-small", message=is_forwarded, is_control=True, options=SMALL_DISK),
+    # Five minutes later those messages would be set aside, which raises BellhopSpoolSetsAside.
+    Incident("spooled-messages-are-forbidden", forbid_exchange, is_spooled_and_forbidden_among_others, permit_exchange,
+             {"publisher": {"spooling"}}, says=r"SPOOLING .* exchange 'amq.direct' .* 403.*\n.*ACCESS_REFUSED",
+             options={"spools": True, "keeps_forwarding": True}),
 ]
 if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):
     INCIDENTS = [each for each in INCIDENTS if not (each.is_control or each.name.endswith(("-sparse", "-scattered")))]

@@ -44,6 +44,7 @@ Json entry_json(const SpoolEntry& entry) {
            {"accepted_at", proto::utc_seconds(static_cast<int64_t>(entry.accepted_ms / 1000))},
            {"age_seconds", entry.age_ms / 1000}};
   if (entry.is_set_aside) out["reason"] = json_text(entry.reason);
+  if (!entry.refusal.empty()) out["refusal"] = json_text(entry.refusal);
   if (entry.is_damaged) out["damaged"] = true;
   if (!entry.is_set_aside) out["waits_for"] = entry.upload_route.empty() ? "broker" : "upload";
   if (!entry.upload_route.empty()) out["upload_route"] = json_text(entry.upload_route);
@@ -61,11 +62,11 @@ std::string state_text(const SpoolEntry& entry, const config::Config& config) {
 }
 
 std::string entry_line(const SpoolEntry& entry, const config::Config& config) {
+  const std::string& reason = entry.is_set_aside ? entry.reason : entry.refusal;
   return fmt::format("{}  {}  {} old  vhost '{}' exchange '{}' key '{}'  {}{}\n", entry.id,
                      state_text(entry, config), time_in_words(static_cast<int64_t>(entry.age_ms / 1000)),
                      printable(entry.vhost), printable(entry.exchange), printable(entry.routing_key),
-                     bytes_in_words(entry.payload_bytes),
-                     entry.is_set_aside ? "  " + printable(entry.reason) : "");
+                     bytes_in_words(entry.payload_bytes), reason.empty() ? "" : "  " + printable(reason));
 }
 
 // Empty: nothing is.

@@ -19,6 +19,7 @@ struct SpoolEntry {
   std::string upload_route = {};  // not empty: it is in this route's upload queue
   std::string local_store = {};   // not empty: its payload is local, and is due for this store
   bool is_damaged = false;        // known once it is set aside for that reason, or has been read whole
+  std::string refusal = {};       // why it still waits, if the running forwarder knows (app/spool_requests.h)
 };
 
 // Which messages. What is left out does not matter.

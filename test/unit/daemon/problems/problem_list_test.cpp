@@ -44,6 +44,8 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {R"("long_waits": [{"kind": "hop", "queue": "q"}])", "waiting|critical|q|bellhop doctor"},
       {R"("timed_out_consumers": ["q"])", "timed out|critical|q|bellhop explain --queue q"},
       {R"("spool": {"waiting": 1})", "spooled|error|spool|bellhop spool list"},
+      {R"("spool": {"when": "always", "vhosts": [{"obstacle": "403", "refusals": [{"exchange": "e", "reason": "403"}]}]})",
+       "spooling|warning|spool|bellhop spool list"},
       {R"("spool": {"set_aside": 1})", "set aside|error|spool|bellhop spool list --set-aside"},
       {R"("spool": {"bytes": 61000000, "room_bytes": 20000000, "max_bytes": 90000000})",
        "low on space|warning|spool|bellhop doctor"},

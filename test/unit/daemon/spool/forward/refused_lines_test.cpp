@@ -48,6 +48,20 @@ struct Lines : RefusedLines {
 
 }  // namespace
 
+TEST_CASE("an exchange with many refused keys hides no other exchange", "[spool][lines]") {
+  Lines lines;
+  REQUIRE(lines.refuse(1, stray));
+  CHECK((lines.refusals().empty() && lines.refusals_version() == 0));
+  for (uint64_t id = 2; id < 100; ++id)
+    REQUIRE(lines.refuse(id, refusal_of(LineKind::address, SetAside::nacked, std::to_string(id))));
+  REQUIRE(lines.refuse(100, {LineKind::address, "scans", "key", SetAside::nacked, "why"}));
+  REQUIRE(lines.refusals().size() == 9);
+  CHECK(lines.refusals().back().exchange == "scans");
+  const uint64_t version = lines.refusals_version();
+  lines.accept(100);
+  CHECK((lines.refusals().size() == 8 && lines.refusals_version() != version));
+}
+
 TEST_CASE("a message has one stage at a time", "[spool][lines]") {
   using Stage = RefusedLines::Stage;
   Lines lines;
