@@ -283,7 +283,10 @@ void Opening::on_outcome(const Composite& outcome, Bytes frame) {
     reason += " (bellhop logged in as user '" + parts_.state.broker_user +
               "': check the credentials under broker in its configuration)" +
               config::refused_login_hint(parts_.state.config().broker, *url_);
-  if (terms_.has_own_login) lockout().note_refused(reason);
+  if (terms_.has_own_login) {
+    lockout().note_refused(reason);
+    lockout().note_refused_clients("clients of AMQP 1.0, which have no spool");
+  }
   has_sasl_ ? fail(std::move(reason)) : play_broker(condition::unauthorized_access, std::move(reason));
 }
 

@@ -19,6 +19,11 @@ void Lockout::note_refused(std::string reason) {
   refused_ = std::move(reason);
 }
 
+void Lockout::note_refused_clients(std::string which) {
+  const std::lock_guard lock(mutex_);
+  if (!refused_.empty()) refused_clients_ = std::move(which);
+}
+
 void Lockout::suspect() {
   const std::lock_guard lock(mutex_);
   is_suspected_ = true;
@@ -28,13 +33,15 @@ void Lockout::clear() {
   const std::lock_guard lock(mutex_);
   unreachable_.clear();
   refused_.clear();
+  refused_clients_.clear();
   is_suspected_ = false;
 }
 
 Lockout::Cause Lockout::cause() const {
   const std::lock_guard lock(mutex_);
   if (!unreachable_.empty()) return {"no broker can be reached", unreachable_};
-  return {refused_.empty() ? "" : "the broker refuses bellhop's login", refused_};
+  return {refused_.empty() ? "" : "the broker refuses bellhop's login", refused_, !refused_.empty(),
+          refused_clients_};
 }
 
 bool Lockout::is_refused() const {

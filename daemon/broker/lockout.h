@@ -10,10 +10,12 @@ namespace bellhop {
 
 class Lockout {
  public:
-  // Both are empty without a lockout.
+  // The texts are empty without a lockout.
   struct Cause {
-    std::string summary;  // fixed words
-    std::string reason;   // may name hosts and users
+    std::string summary;               // fixed words
+    std::string reason;                // may name hosts and users
+    bool is_refusal = false;           // of the login, by a broker that can be reached
+    std::string refused_clients = {};  // the latest of note_refused_clients(), while the login is refused
   };
 
   // Every node has failed, or one has answered.
@@ -21,6 +23,9 @@ class Lockout {
   void note_reached();
   // The broker has refused the configuration's login.
   void note_refused(std::string reason);
+  // A client was turned away for which no spool can stand in. `which` is fixed words, and counts only while
+  // the login is refused.
+  void note_refused_clients(std::string which);
   // A failure that may be one node's or one client's. The next check finds out.
   void suspect();
   // The broker has accepted a login, or the configuration has changed.
@@ -34,7 +39,7 @@ class Lockout {
 
  private:
   mutable std::mutex mutex_;
-  std::string unreachable_, refused_;
+  std::string unreachable_, refused_, refused_clients_;
   bool is_suspected_ = false;
 };
 

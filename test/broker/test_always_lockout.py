@@ -2,11 +2,11 @@
 
 import pytest
 
-from support import amqp, publishing
+from support import amqp, amqp10, publishing
 from support.admin import Admin
 from support.backlog import config_for, wait_for
 from support.bellhop import short_waits
-from support.rabbitmq import free_port, wait_until
+from support.rabbitmq import free_port, version, wait_until
 
 
 @pytest.fixture
@@ -63,3 +63,30 @@ def test_without_always_each_new_client_is_refused(lock_out):
     daemon, _ = lock_out("outage")
     with pytest.raises(amqp.ConnectionClosed, match="ACCESS_REFUSED"):
         amqp.connect(daemon.socket)
+
+
+def lockout_of(daemon):
+    admin = Admin(daemon.admin_socket)
+    [problem] = wait_until(lambda: [each for each in admin.status()["problems"] if each["kind"] == "locked out"],
+                           what="the lockout")
+    return problem["severity"], problem["details"][-1]
+
+
+@pytest.mark.skipif(version() < (4, 0), reason="AMQP 1.0 needs RabbitMQ 4")
+def test_a_refused_client_of_amqp_10_makes_the_lockout_an_error(lock_out):
+    daemon, _ = lock_out("always")
+    assert lockout_of(daemon)[0] == "warning"
+    with pytest.raises(amqp10.Ended):
+        amqp10.connect(daemon.socket, "/")
+    severity, detail = lockout_of(daemon)
+    assert severity == "error" and "AMQP 1.0" in detail
+
+
+def test_the_lockout_is_an_error_if_bellhop_has_never_logged_in(bellhop, rabbit, tmp_path):
+    daemon = bellhop(config_for(tmp_path / "spool", {"username": "nobody"}, {"when": "always"},
+                                routes=[{"name": "all", "durability": "spool"}]))
+    for _ in range(2):
+        with pytest.raises(amqp.ConnectionClosed, match="ACCESS_REFUSED"):
+            amqp.connect(daemon.socket)
+    severity, detail = lockout_of(daemon)
+    assert severity == "error" and "all clients" in detail

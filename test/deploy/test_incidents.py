@@ -365,6 +365,28 @@ def permit_exchange(service):
     service.broker.node.set_permissions(service.name)
 
 
+def lock_site_out(service):
+    """The first client at each sidecar meets the refusal."""
+    service.sidecars[service.publisher_side].reconfigure(broker={"connect_timeout": "2s"})
+    change_password(service)
+    is_refused_beside_old_connections(service)
+
+
+def lock_site_out_of_a_new_vhost(service):
+    lock_site_out(service)
+    with pytest.raises(amqp.ConnectionClosed, match="only after bellhop has logged in there once"):
+        amqp.connect(service.sidecars[service.publisher_side].socket, TIMEOUT_S, vhost="urgent")
+
+
+def passes_beside_a_new_client(service):
+    is_forwarded(service)
+    amqp.connect(service.sidecars[service.publisher_side].socket, TIMEOUT_S).close()
+
+
+def correct_password(service):
+    service.reconfigure(broker={"password": "changed"})
+
+
 def deploy(service):
     """The new pods start before the old ones stop, and the old workers finish their jobs."""
     old_workers, old_publisher, old_sides = dict(service.workers), service.publisher, list(service.sidecars)
@@ -515,9 +537,8 @@ INCIDENTS = [
                  options={"has_owned_queue": True}),
         onset=ONE_JOB),
     *also_sparse(
-        Incident("password-changes", change_password, is_refused_beside_old_connections,
-                 lambda service: service.reconfigure(broker={"password": "changed"}), on_both("locked out"),
-                 says="new connections fail", alerts={"LockedOut"})),
+        Incident("password-changes", change_password, is_refused_beside_old_connections, correct_password,
+                 on_both("locked out"), says="new connections fail", alerts={"LockedOut"})),
     Incident("publishes-are-forbidden", forbid_exchange, is_forbidden,
              lambda service: service.broker.node.set_permissions(service.name), {"publisher": {"forbidden"}},
              says=r"FORBIDDEN .* exchange 'amq.direct' .* write permission", alerts={"PublishesForbidden"},
@@ -539,6 +560,12 @@ INCIDENTS = [
     Incident("spooled-messages-are-forbidden", forbid_exchange, is_spooled_and_forbidden_among_others, permit_exchange,
              {"publisher": {"spooling"}}, says=r"SPOOLING .* exchange 'amq.direct' .* 403.*\n.*ACCESS_REFUSED",
              options={"spools": True, "keeps_forwarding": True}),
+    Incident("site-refuses-publishers", lock_site_out_of_a_new_vhost, is_forwarded, correct_password,
+             on_both("locked out"), says=r"\ALOCKED OUT .*\n.*\n +bellhop refuses clients of a virtual host",
+             alerts={"LockedOut"}, options={"spools": True}),
+    Incident("site-takes-publishers-while-locked-out", lock_site_out, passes_beside_a_new_client, correct_password,
+             on_both("locked out"), says=r"\Aready\nLOCKED OUT", alerts={"LockedOut"}, is_control=True,
+             options={"spools": True}),
 ]
 if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):
     INCIDENTS = [each for each in INCIDENTS if not (each.is_control or each.name.endswith(("-sparse", "-scattered")))]

@@ -33,6 +33,8 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {R"("broker": {"lockout": "refused"})", "locked out|critical|broker|bellhop doctor"},
       {R"("broker": {"lockout": "refused"}, "spool": {"when": "always"})",
        "locked out|warning|broker|bellhop doctor"},
+      {R"("broker": {"lockout": "refused", "lockout_clients": "all"}, "spool": {"when": "always"})",
+       "locked out|error|broker|bellhop doctor"},
       {R"("broker": {"blocked": 1})", "blocked|critical|broker|rabbitmq-diagnostics alarms"},
       {R"("sessions_refused": [{"recent": false}, {"limit": "sessions", "recent": true}])",
        "refusing|critical|limits.sessions|bellhop reload"},
