@@ -132,9 +132,14 @@ groups:
       - alert: BellhopUnreachable
         # A target is a sidecar if it has answered as one in the last day. The job's name also finds one that never has:
         # it is `bellhop` in the manual, and `NAMESPACE/bellhop` with deploy/kubernetes/podmonitor.yaml.
+        # A target behind a bad line may have the label bellhop_wait. Each range is that wait without the time of `for`.
         expr: >-
-          up{job=~"(.*/)?bellhop"} == 0
-          or (up == 0 and on (instance, job) last_over_time(bellhop_build_info[1d]))
+          (up{job=~"(.*/)?bellhop"} == 0
+          or (up == 0 and on (instance, job) last_over_time(bellhop_build_info[1d])))
+          unless max_over_time(up{bellhop_wait="30m"}[25m]) == 1
+          unless max_over_time(up{bellhop_wait="1h"}[55m]) == 1
+          unless max_over_time(up{bellhop_wait="4h"}[3h55m]) == 1
+          unless max_over_time(up{bellhop_wait="12h"}[11h55m]) == 1
         for: 5m
         labels: { severity: page }
         annotations:
@@ -440,9 +445,10 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "bellhop at {{ $labels.instance }} has gone, and its spool still held {{ $value }} messages"
-          description: "Their publishers got confirms, but the messages are only on that sidecar's volume. Keep the volume,
-            and scale up again until the spool is empty. This ticket ends by itself after a day."
+          summary: "bellhop at {{ $labels.instance }} has gone or is cut off, and its spool still held {{ $value }} messages"
+          description: "Their publishers got confirms, but the messages may be only on that sidecar's disk, so keep the disk. If
+            the line to the sidecar is cut, repair it, and the spool drains by itself. If the sidecar was stopped or scaled
+            down, run it again until the spool is empty. This ticket ends by itself after a day."
           runbook: docs/troubleshooting.md#a-spool-has-gone
       - alert: BellhopSpoolSetsAside
         expr: bellhop_spool_set_aside_messages > 0

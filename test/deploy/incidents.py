@@ -126,7 +126,7 @@ class Service:
     """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
 
     def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None, spools=False,
-                 disk_size=None, keeps_forwarding=False):
+                 disk_size=None, keeps_forwarding=False, site_label=""):
         self.name, self.broker, self.stack, self.burst = name, broker, stack, burst
         self.looking, self.looked_at, self.seen = threading.Lock(), 0, {}
         self.bucket = stack.enter_context(S3Proxy(s3.address))
@@ -148,6 +148,7 @@ class Service:
             "pipelines": {name: {"declare": True, "advance": "ack", "steps": self.steps}},
             "routes": [{"name": "scans", "match": {"exchange": "scans"}, "slip": {"pipeline": name}}]}
         self.links = []
+        self.site_label, self.is_site_scraped = site_label, True  # the publisher's target at Prometheus
         self.ages = AGES[:1] if keeps_forwarding else AGES  # a stall that has grown by chance is none
         self.start_sidecar(self.publisher_side, self.remote_site(disk_size) if spools else {})
         self.start_sidecar(self.worker_side)
@@ -286,6 +287,8 @@ class Service:
                 return None
             targets = {side: {("up", ""): 1, **series_in(Admin(each.admin_socket).get("/metrics").body)}
                        for side, each in self.sidecars.items()}
+            if not self.is_site_scraped:
+                targets["publisher"] = {("up", ""): 0}
             # A loop's gauge outlasts its remedy by a minute. With the broker's count of a job that has just passed,
             # the timeline would turn that minute into a lasting loop.
             if not problems and has_any(targets.values(), "_step_looping") and has_any([broker], "_queue_messages"):
@@ -343,6 +346,8 @@ class Timeline:
                 continue
             job = "rabbitmq" if target == "broker" else "bellhop"
             own = f'namespace="{service.name}",job="{job}",instance="{service.name}-{target}"'
+            if target == "publisher" and service.site_label:
+                own += "," + service.site_label
             yield {"series": f"{name}{{{own},{labels}}}",
                    "values": self.values(name, recorded, name in service.ages, is_busy, is_scattered)}
 

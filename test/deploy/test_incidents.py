@@ -387,6 +387,14 @@ def correct_password(service):
     service.reconfigure(broker={"password": "changed"})
 
 
+def cut_scrapes(service):
+    service.is_site_scraped = False
+
+
+def repair_scrapes(service):
+    service.is_site_scraped = True
+
+
 def deploy(service):
     """The new pods start before the old ones stop, and the old workers finish their jobs."""
     old_workers, old_publisher, old_sides = dict(service.workers), service.publisher, list(service.sidecars)
@@ -565,6 +573,10 @@ INCIDENTS = [
              alerts={"LockedOut"}, options={"spools": True}),
     Incident("site-takes-publishers-while-locked-out", lock_site_out, passes_beside_a_new_client, correct_password,
              on_both("locked out"), says=r"\Aready\nLOCKED OUT", alerts={"LockedOut"}, is_control=True,
+             options={"spools": True}),
+    Incident("site-with-a-longer-wait-is-not-scraped", cut_scrapes, is_forwarded, repair_scrapes,
+             options={"spools": True, "site_label": 'bellhop_wait="30m"'}),
+    Incident("site-is-not-scraped", cut_scrapes, is_forwarded, repair_scrapes, alerts={"Unreachable"}, is_control=True,
              options={"spools": True}),
 ]
 if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):

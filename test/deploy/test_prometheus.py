@@ -63,6 +63,21 @@ def test_the_unit_tests_notice_each_alert_that_is_wrong(instead, tmp_path):
     assert not [alert["alert"] for alert in ALERTS if f'alertname="{alert["alert"]}"' not in said]
 
 
+def test_a_targets_label_chooses_when_it_is_unreachable(tmp_path):
+    """The other rules would take a minute for these twelve hours."""
+    [alert] = [each for each in ALERTS if each["alert"] == "BellhopUnreachable"]
+    (tmp_path / "rules.yaml").write_text(yaml.safe_dump({"groups": [{"name": "bellhop", "rules": [alert]}]}))
+    rows = [("30m", 1, 30), ("1h", 1, 60), ("4h", 1, 240), ("12h", 1, 720), ("misspelt", 1, 5), ("12h", 0, 5)]
+    tests = [{"interval": "1m",
+              "input_series": [{"series": f'up{{job="bellhop", bellhop_wait="{wait}"}}', "values": f"{first} 0x730"}],
+              "promql_expr_test": [{"expr": 'count(ALERTS{alertstate="firing"})', "eval_time": f"{at}m",
+                                    "exp_samples": [{"labels": "{}", "value": 1}] if at > minutes else []}
+                                   for at in (minutes - 1, minutes + 2)]} for wait, first, minutes in rows]
+    (tmp_path / "test.yaml").write_text(yaml.safe_dump({"rule_files": ["rules.yaml"], "tests": tests}))
+    done = promtool("test", "rules", tmp_path / "test.yaml")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 @ALERT
 def test_an_alert_says_what_it_is_and_what_to_do(alert):
     assert alert["labels"]["severity"] in ("page", "ticket")
@@ -101,7 +116,7 @@ def known_series(metrics):
 def unknown_words(alert, known):
     """What an alert names and /metrics does not have."""
     used, expr = set(), expanded(alert["expr"])
-    for name, matchers in re.findall(r"\b((?:bellhop|process)_\w+)(?:\{([^}]*)\})?", expr):
+    for name, matchers in re.findall(r"(?<![\w{])((?:bellhop|process)_\w+)(?:\{([^}]*)\})?", expr):
         if name not in known:
             yield name
             continue
