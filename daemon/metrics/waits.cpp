@@ -1,5 +1,6 @@
 #include "daemon/metrics/waits.h"
 
+#include <algorithm>
 #include <mutex>
 #include <set>
 
@@ -40,6 +41,12 @@ std::vector<std::string> what_is_waited_for(Wait::For kind) {
     if (its_kind == kind) distinct.insert(what);
   }
   return {distinct.begin(), distinct.end()};
+}
+
+uint64_t count_of_waits(Wait::For kind) {
+  const std::lock_guard<std::mutex> lock(all().mutex);
+  return static_cast<uint64_t>(
+      std::ranges::count(all().whats, kind, &std::pair<Wait::For, std::string>::first));
 }
 
 }  // namespace bellhop

@@ -14,7 +14,8 @@ namespace bellhop {
 class Wait {
  public:
   // setting: a step or a store, as it is shown: `store 'claims'`. consumer: of this queue, after a timeout.
-  enum class For : uint8_t { setting, consumer };
+  // named_store: the one that a held claim names, and the configuration lacks.
+  enum class For : uint8_t { setting, consumer, named_store };
   explicit Wait(std::string what, For kind = For::setting) : what_(kind, std::move(what)) {}
   ~Wait() { over(); }
   Wait(const Wait&) = delete;
@@ -32,5 +33,7 @@ class Wait {
 
 // All that is waited for now, each once, sorted.
 std::vector<std::string> what_is_waited_for(Wait::For kind = Wait::For::setting);
+// How many wait now, also for the same thing.
+uint64_t count_of_waits(Wait::For kind);
 
 }  // namespace bellhop

@@ -395,6 +395,22 @@ def repair_scrapes(service):
     service.is_site_scraped = True
 
 
+def central_store(service):
+    return {"central": {**service.config["stores"]["claims"], "prefix": "central/"}}
+
+
+def claim_in_a_store_of_the_publisher(service):
+    """The worker may only write its own store."""
+    service.sidecars[service.publisher_side].reconfigure(stores=central_store(service),
+                                                         claim_check={"store": "central"})
+    service.bucket.rule = lambda asked: DENIED if asked.method == "GET" and "central" not in asked.target else None
+
+
+def add_central_store(service):
+    repair_bucket(service)
+    service.reconfigure(stores=central_store(service), claim_check={"store": "claims"})
+
+
 def deploy(service):
     """The new pods start before the old ones stop, and the old workers finish their jobs."""
     old_workers, old_publisher, old_sides = dict(service.workers), service.publisher, list(service.sidecars)
@@ -578,6 +594,12 @@ INCIDENTS = [
              options={"spools": True, "site_label": 'bellhop_wait="30m"'}),
     Incident("site-is-not-scraped", cut_scrapes, is_forwarded, repair_scrapes, alerts={"Unreachable"}, is_control=True,
              options={"spools": True}),
+    # Its control is bucket-refuses-reads.
+    Incident("claim-names-an-unknown-store", claim_in_a_store_of_the_publisher,
+             is_queued_while("bellhop_restores_total", "unavailable"), add_central_store,
+             {"worker": {"not ready", "held", "waiting"}}, on_both("waiting"),
+             r"(?s)\A(?!.*list the bucket).*may be healthy.*lacks store 'central'.*store 'central' is not configured",
+             {"StoreUnavailable", "Holds", "StepStalls", "FailuresRecur"}, ("ocr",), options=SHORT_WAITS),
 ]
 if not os.environ.get("BELLHOP_TEST_FULL_SIZE"):
     INCIDENTS = [each for each in INCIDENTS if not (each.is_control or each.name.endswith(("-sparse", "-scattered")))]

@@ -165,19 +165,20 @@ class Delivery : public Settlement {
   uint64_t waits_since_ms = 0;  // of its hold, then of its park
   std::string park_refusal;     // the latest
   bool was_parking = false;
-  std::shared_ptr<FetchWatch> watch;  // fetching
-  uint32_t pieces_seen = 0;           // of the watch
-  uint64_t quiet_since_ms = 0;        // queued, fetching: since then nothing has come of it
-  bool is_stalled = false;            // fetching: its store has not answered for a while
-  bool was_held = false;              // the log knows
-  CountLease held;                    // from then on, until its outcome is known
-  std::unique_ptr<Wait> awaited;      // meanwhile: what this sidecar lacks, if its own set-up is the cause
-  uint32_t failures = 0;              // in a row: of rounds of fetches, then of parks
-  bool is_reported = false;           // that it can be neither restored nor parked
-  bool is_answered = false;           // a get: the client knows that there is nothing for it
-  GetProgress progress{};             // a get of a local client: what it was told last
-  std::string reason;                 // why a store said no, then why it is parked
-  bool lacks_identity = false;        // `unavailable` says that no identity opens the object
+  std::shared_ptr<FetchWatch> watch;   // fetching
+  uint32_t pieces_seen = 0;            // of the watch
+  uint64_t quiet_since_ms = 0;         // queued, fetching: since then nothing has come of it
+  bool is_stalled = false;             // fetching: its store has not answered for a while
+  bool was_held = false;               // the log knows
+  CountLease held;                     // from then on, until its outcome is known
+  std::unique_ptr<Wait> awaited;       // meanwhile: what this sidecar lacks, if its own set-up is the cause
+  std::unique_ptr<Wait> lacked_store;  // likewise, but only for `status`: it changes no rule
+  uint32_t failures = 0;               // in a row: of rounds of fetches, then of parks
+  bool is_reported = false;            // that it can be neither restored nor parked
+  bool is_answered = false;            // a get: the client knows that there is nothing for it
+  GetProgress progress{};              // a get of a local client: what it was told last
+  std::string reason;                  // why a store said no, then why it is parked
+  bool lacks_identity = false;         // `unavailable` says that no identity opens the object
   ParkReason counted_as = ParkReason::other;
   std::shared_ptr<ClaimStore> store;  // that was asked last, and has the object open
   std::shared_ptr<LocalObject> object;
@@ -192,6 +193,7 @@ class Delivery : public Settlement {
   void end_wait() {
     held.end();
     awaited.reset();
+    lacked_store.reset();
   }
 
   State state_ = State::plain;

@@ -8,6 +8,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/base/epoch.h"
+#include "daemon/base/printable.h"
 #include "daemon/claims/memory_object.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/pipeline/claim_headers.h"
@@ -38,6 +39,25 @@ bool is_pending(const std::shared_ptr<Delivery>& delivery) {
 void await(Delivery& delivery, std::string what) {
   delivery.awaited = std::make_unique<Wait>(std::move(what));
   delivery.awaited->begin();
+}
+
+// The stores in `asked` have not given the payload. The one that the message names may have been taken out of
+// the configuration by mistake, or belong to another site. Their own failures then matter less, unless the
+// writer has only another name for one of them. Sets `unavailable`, for which the delivery is held.
+void note_lacked_store(Delivery& delivery, const Snapshot& snapshot,
+                       const std::vector<std::shared_ptr<ClaimStore>>& asked) {
+  const std::string& named = delivery.named_store;
+  const auto previous = std::move(delivery.lacked_store);  // it lasts until the new one has begun
+  if (named.empty() || snapshot.stores->find(named) != nullptr || delivery.lacks_identity) return;
+  const bool is_renamed = !delivery.place.empty() &&
+                          std::ranges::find(asked, delivery.place, &ClaimStore::place_id) != asked.end();
+  if (is_renamed && !delivery.unavailable.empty()) return;
+  delivery.unavailable =
+      "claim " + delivery.key + ": store '" + named + "' is not configured" +
+      (delivery.unavailable.empty() ? "" : "; another store was asked instead: " + delivery.unavailable);
+  delivery.lacked_store =
+      std::make_unique<Wait>("store '" + printable(named, 100) + "'", Wait::For::named_store);
+  delivery.lacked_store->begin();
 }
 
 // Each end of its channel counts as one more delivery, and a queue may drop it after few. Out of a parked
@@ -156,11 +176,8 @@ void Fetcher::ask(const std::shared_ptr<Delivery>& delivery) {
     return;
   }
   if (delivery->next_store == order.size()) {
-    // A payload is missing only if every store is available and says so. The one that the message names may
-    // have been taken out of the configuration by mistake.
-    const std::string& named = delivery->named_store;
-    if (delivery->unavailable.empty() && !named.empty() && state_.snapshot->stores->find(named) == nullptr)
-      delivery->unavailable = "claim " + delivery->key + ": store '" + named + "' is not configured";
+    // A payload is missing only if every store is available and says so, and the named one is among them.
+    note_lacked_store(*delivery, *state_.snapshot, order);
     if (!delivery->unavailable.empty()) {
       hold(delivery, delivery->unavailable);
     } else {

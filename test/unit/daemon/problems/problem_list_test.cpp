@@ -131,6 +131,11 @@ TEST_CASE("a held delivery names the permission that a 403 may stand for", "[pro
   const std::string text = problems_text(problems_after(store + R"(, "held": 1)"));
   CHECK(text.find("s3:ListBucket") != std::string::npos);
   CHECK(text.find("consume.hold_max") != std::string::npos);
+  const auto advises_listing = [&store](const char* held) {
+    const auto problems = problems_after(store + R"(, "held_for_unknown_stores": 1, "held": )" + held);
+    return problems_text(problems).find("s3:ListBucket") != std::string::npos;
+  };
+  CHECK((advises_listing("2") && !advises_listing("1")));
 }
 
 TEST_CASE("held deliveries are counted apart from those behind them", "[problems]") {
