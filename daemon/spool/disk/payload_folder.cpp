@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <filesystem>
 
+#include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
@@ -18,8 +19,13 @@ Result<void> PayloadFolder::make() const {
   if (::mkdir(path_.c_str(), 0700) != 0 && errno != EEXIST)
     return Error{"the spool's folder for payloads, " + path_ + ", cannot be made: " + errno_text(errno)};
   const FileDescriptor parent(::open((path_ + "/..").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!parent.is_open() || ::fsync(parent.get()) != 0)
-    return Error{"the spool's folder for payloads, " + path_ + ", cannot be flushed: " + errno_text(errno)};
+  if (!parent.is_open() || ::fsync(parent.get()) != 0) {
+    const std::string reason = errno_text(errno);
+    log_warn(
+        "the spool's folder cannot be flushed: after a crash of the host a new folder for payloads may be "
+        "missing",
+        {{"path", path_}, {"reason", reason}});
+  }
   return {};
 }
 

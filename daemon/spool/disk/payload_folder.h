@@ -14,7 +14,7 @@ class PayloadFolder {
   explicit PayloadFolder(const std::string& spool_path) : path_(spool_path + "/local-payloads") {}
 
   const std::string& path() const { return path_; }
-  // Makes it if it is missing, so that it survives a power cut.
+  // Makes it if it is missing. A failure to flush its name is only logged, since the folder can be used.
   Result<void> make() const;
   // A failure is logged, and the next start removes the file.
   void remove(const std::string& key) const;
