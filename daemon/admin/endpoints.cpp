@@ -96,6 +96,12 @@ HttpAnswer Endpoints::status(const HttpRequest& request) {
   });
 }
 
+void Endpoints::sample() {
+  const auto now = std::chrono::steady_clock::now();
+  history_.add(sources_.meter->totals(), now);
+  if (sources_.spool) history_.add(sources_.spool(), now);
+}
+
 HttpAnswer Endpoints::runs(const HttpRequest& request) {
   constexpr uint64_t since_ms_max = uint64_t{3650} * 24 * 3600 * 1000;
   if (!sources_.config()->tracks_runs()) return {404, "No pipeline has track: true.\n"};

@@ -35,8 +35,8 @@ class Endpoints {
   explicit Endpoints(AdminSources sources) : sources_(std::move(sources)) {}
   // The server's thread. It outlives its answers.
   HttpAnswer answer(const HttpRequest& request);
-  // Any thread, every few seconds: notes the counters for /history.
-  void sample() { history_.add(sources_.meter->totals(), std::chrono::steady_clock::now()); }
+  // Any thread, every few seconds: notes the counters and the spool's backlog for /history.
+  void sample();
   // Any thread. The broker is asked no more. False: an answer of it is still waited for.
   bool stop_asking(std::chrono::milliseconds within) { return depths_.stop(within) && runs_.stop(within); }
 

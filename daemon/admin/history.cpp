@@ -104,6 +104,14 @@ void History::add(const std::vector<Depths>& all, Time now) {
   drop_old(waiting_, now);
 }
 
+void History::add(const SpoolState& spool, Time now) {
+  uint64_t for_upload = 0;
+  for (const SpoolUploads& each : spool.uploads) for_upload += each.waiting;
+  const std::lock_guard lock(mutex_);
+  spool_.push_back({now, spool.waiting - for_upload, for_upload});
+  drop_old(spool_, now);
+}
+
 std::string History::json(Time now) const {
   using nlohmann::json;
   const std::lock_guard lock(mutex_);
@@ -126,8 +134,14 @@ std::string History::json(Time now) const {
       series[i] = (series[i].is_null() ? 0 : series[i].get<uint64_t>()) + messages;
     }
   }
+  json spool{{"broker", json::array()}, {"upload", json::array()}};
+  for (const SpoolBacklog& sample : spool_) {
+    spool["broker"].push_back(sample.for_broker);
+    spool["upload"].push_back(sample.for_upload);
+  }
   const json out{{"counters", {{"age_ms", ages_of(counters_, now)}, {"series", counters}}},
                  {"waiting", {{"age_ms", ages_of(waiting_, now)}, {"series", waiting}}},
+                 {"spool", {{"age_ms", ages_of(spool_, now)}, {"series", spool}}},
                  {"wait_ms", wait_ms}};
   return out.dump(-1, ' ', false, json::error_handler_t::replace) + "\n";
 }

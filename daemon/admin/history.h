@@ -12,6 +12,7 @@
 
 #include "daemon/depths/depths.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/metrics/spool_state.h"
 
 namespace bellhop {
 
@@ -22,8 +23,9 @@ class History {
 
   void add(const Totals& totals, Time now);
   void add(const std::vector<Depths>& all, Time now);
-  // `counters` and `waiting`: each has `age_ms`, oldest first, and series of the same length. The series of
-  // `wait_ms` have the ages of `counters`.
+  void add(const SpoolState& spool, Time now);
+  // `counters`, `waiting` and `spool`: each has `age_ms`, oldest first, and series of the same length. The
+  // series of `wait_ms` have the ages of `counters`.
   std::string json(Time now) const;
 
   // What has been added to the totals in about the last minute, or since the start if that is shorter.
@@ -48,12 +50,18 @@ class History {
     std::vector<std::pair<size_t, uint32_t>> messages;  // by the number in queues_
   };
 
+  struct SpoolBacklog {
+    Time at;
+    uint64_t for_broker, for_upload;
+  };
+
   static Counters counters_of(const Totals& totals, Time now);
 
   const Time began_ = std::chrono::steady_clock::now();
   mutable std::mutex mutex_;
   std::deque<Counters> counters_;
   std::deque<Waiting> waiting_;
+  std::deque<SpoolBacklog> spool_;
   NumberedNames queues_;  // of steps; the sum over virtual hosts
 };
 

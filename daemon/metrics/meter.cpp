@@ -6,6 +6,14 @@
 
 namespace bellhop {
 
+namespace {
+
+bool is_at_broker(const SessionMeter* session) {
+  return session->at_broker.load(std::memory_order_relaxed);
+}
+
+}  // namespace
+
 Meter::Meter(const config::Config& config) : names_(std::make_shared<const MetricNames>()), ended_(*names_) {
   add_names(config);
 }
@@ -83,14 +91,16 @@ std::vector<Meter::QueueName> Meter::holding_queues() const {
 
 bool Meter::has_session_at_broker() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return std::any_of(live_.begin(), live_.end(), [](const SessionMeter* session) {
-    return session->at_broker.load(std::memory_order_relaxed);
-  });
+  return std::ranges::any_of(live_, is_at_broker);
 }
 
 void Meter::saw_broker(bool is_up) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
+    if (is_up) away_since_.reset();
+    // One session's loss may be its own.
+    if (!is_up && !away_since_ && std::ranges::none_of(live_, is_at_broker))
+      away_since_ = std::chrono::steady_clock::now();
     seen_ = is_up ? BrokerState::up : BrokerState::down;
   }
   saw_.notify_all();
@@ -100,6 +110,7 @@ void Meter::answered_login(bool is_let_in) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     seen_ = BrokerState::up;
+    away_since_.reset();
     is_refused_ = !is_let_in;
     expects_login_ = false;
   }
@@ -114,6 +125,7 @@ void Meter::expect_login() {
 void Meter::forget_broker() {
   const std::lock_guard<std::mutex> lock(mutex_);
   seen_ = BrokerState::unknown;
+  away_since_.reset();
   is_refused_ = false;
 }
 
@@ -132,6 +144,13 @@ Meter::BrokerState Meter::seen() const {
   if (has_session_at_broker()) return BrokerState::up;
   const std::lock_guard<std::mutex> lock(mutex_);
   return seen_ == BrokerState::up && is_refused_ ? BrokerState::refuses : seen_;
+}
+
+std::optional<std::chrono::seconds> Meter::broker_away_for() const {
+  if (has_session_at_broker()) return {};
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!away_since_) return {};
+  return std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - *away_since_);
 }
 
 bool Meter::has_hopped(const std::string& pipeline, const std::string& step) const {

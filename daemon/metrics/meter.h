@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <unordered_set>
 #include <utility>
@@ -127,6 +128,8 @@ class Meter {
   BrokerState broker() const;
   // The same without waiting.
   BrokerState seen() const;
+  // Since the first look that has found it down. Nothing: it is not down.
+  std::optional<std::chrono::seconds> broker_away_for() const;
 
   // Whether a hop of this step has come through this sidecar, whatever became of it. It adds up all sessions.
   bool has_hopped(const std::string& pipeline, const std::string& step) const;
@@ -156,6 +159,7 @@ class Meter {
   BrokerState seen_ = BrokerState::unknown;  // by looks
   bool is_refused_ = false;                  // the login, until somebody is let in
   mutable bool expects_login_ = false;
+  std::optional<std::chrono::steady_clock::time_point> away_since_;
   std::shared_ptr<const MetricNames> names_;
   std::deque<StoreMeter> stores_;
   std::unordered_set<SessionMeter*> live_;

@@ -4,6 +4,7 @@ import json
 import os
 import pathlib
 import re
+import time
 
 import pytest
 
@@ -99,7 +100,7 @@ def test_it_shows_200_routes_and_none(watched, browse):
     _, _, url = watched({"stores": {}})
     document = browse(url)
     assert "(no route)/confirmed" in cells(document)
-    assert "No store is configured" in document and "No client is connected." in document
+    assert '<section id="stores" hidden' in document and "No client is connected." in document
 
 
 def test_it_says_what_is_wrong(watched, browse):
@@ -125,6 +126,38 @@ def test_it_shows_the_spool(watched, browse, tmp_path):
     write_spool(tmp_path / "spool", [message("k", b"x")] * 3 + [message("k", b"x", set_aside="why")] * 2)
     document = browse(watched(config_for(tmp_path / "spool", {"url": NO_BROKER}))[2])
     assert tile(document, "spool") == "3" and "<li>2 messages are set aside" in document
+
+
+@pytest.mark.parametrize("role, graphs, sections", [
+    ({"starts": ["scans"], "reads_runs": False}, [], []),
+    ({"serves": ["scans.ocr"]}, ["results", "times", "delivery-waits"], ["runs", "steps"])], ids=["site", "worker"])
+def test_it_shows_a_backlog_and_only_what_the_role_can_have(watched, browser, tmp_path, role, graphs, sections):
+    write_spool(tmp_path / "spool", [message("k", b"x", age_s=7500)] * 3)
+    _, _, url = watched(config_for(tmp_path / "spool", {"url": NO_BROKER}, {"when": "always"}, role=role,
+                                   pipelines={"scans": {"track": True, "steps": ["ocr"]}}))
+    browser.open(url)
+    eventually(lambda: browser.cells().get("backlog/for the broker") == "3", "the graph of the backlog")
+    assert browser.texts("[data-tile=oldest] b") == ["2 h 5 min"]
+    eventually(lambda: re.search(r"downaway for [1-9]", browser.texts("[data-tile=broker]")[0]), "the broker's absence")
+    assert set(browser.each("figure", "each.dataset.graph")) == {"backlog", "messages", "publish-waits", *graphs}
+    assert browser.each(":is(#runs, #steps):not([hidden])", "each.id") == sections
+
+
+def test_the_brokers_absence_counts_anew_after_its_return(spooling):
+    it = spooling()
+    admin = Admin(it.daemon.admin_socket)
+    up = it.publisher()
+    assert "away_seconds" not in admin.status()["broker"]
+    it.broker_leaves()
+    eventually(lambda: admin.status()["broker"].get("away_seconds", 0) >= 2, "two seconds without the broker")
+    it.broker_returns()
+    eventually(lambda: admin.status()["broker"]["sessions"] == 1, "the session at the broker")
+    assert "away_seconds" not in admin.status()["broker"]
+    left_at = time.monotonic()
+    it.broker_leaves()
+    eventually(lambda: "away_seconds" in admin.status()["broker"], "the second absence")
+    assert admin.status()["broker"]["away_seconds"] <= time.monotonic() - left_at
+    up.channel.client.abort()
 
 
 def test_a_broker_that_is_away_is_wrong_although_the_spool_stands_in(spooling, browser):
