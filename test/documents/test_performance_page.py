@@ -57,6 +57,14 @@ def test_each_machine_is_named_once(part, processor):
     assert " ".join(page.render(results)[0][PAGE].split()).count(processor) == 1
 
 
+def test_a_classic_queue_has_its_own_table_and_conditions():
+    parts = {**SOME["parts"], "classic": {"1 MiB, bellhop / direct": [[270, 300], [300, 300]]}}
+    for setting, end in ({}, "(Model B). <!--end-->"), ({"note": "It was busy."}, "(Model B). It was busy."):
+        files, _ = page.render({**SOME, "parts": parts, "classic setting": {"processor": "Model B", **setting}})
+        assert "| 1 MiB | 200 | 400 | 2.0 |" in files[PAGE] and "| 1 MiB | 300 | 285 | 0.95 |" in files[PAGE]
+        assert end in " ".join(files[PAGE].split())
+
+
 def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
     drawing = ElementTree.fromstring(page.render(SOME)[0][CHART])
     gain, loss = drawing.findall("{*}circle")

@@ -18,9 +18,10 @@ from .report import ratios
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "test/bench/results.json"
-WITH_SIDES = ("E1", "N1")
+WITH_SIDES = ("E1", "N1", "classic")
 # These blocks name a part's own setting, and are empty if that is the whole page's.
-SETTING_BLOCKS = {"amqp10-machine": "A1 setting", "cloud-machine": "cloud setting", "spool-machine": "spool setting"}
+SETTING_BLOCKS = {"amqp10-machine": "A1 setting", "classic-machine": "classic setting",
+                  "cloud-machine": "cloud setting", "spool-machine": "spool setting"}
 SIZES = {"1 KiB": 1 << 10, "16 KiB": 16 << 10, "64 KiB": 64 << 10, "256 KiB": 256 << 10, "1 MiB": 1 << 20,
          "10 MiB": 10 << 20}
 
@@ -39,8 +40,9 @@ BLOCKS = {
         "These figures are from {cpus} processors, with a local directory as the store unless a bucket is named.\n\n"
         "- Messages of 1 KiB go from publisher to consumer at {E1 compared: 1 KiB, bellhop / direct} a direct "
         "connection. An idle bellhop takes {memory ours: 1 idle} MiB of memory.\n"
-        "- Messages of 1 MiB go at {E1 compared: 1 MiB, bellhop / direct} a direct connection. On a cluster of three "
-        "nodes, they go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection.\n"
+        "- Through a quorum queue, messages of 1 MiB go at {E1 compared: 1 MiB, bellhop / direct} a direct connection. "
+        "On a cluster of three nodes, they go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection. "
+        "Through a classic queue, they go no faster than directly.\n"
         "- While 8 MiB bodies flow through that cluster, another service's small publishes take "
         "{N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
@@ -51,16 +53,23 @@ BLOCKS = {
     "machine": (
         "Clients, bellhop {bellhop} and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk "
         "({file_system}). Each comparison has two sides, such as with and without bellhop. The sides take turns for "
-        "{pairs} pairs of trials, and the figures are the medians of those trials. In the first two tables, a ratio is "
-        "one side's median divided by the other side's median. In the other tables, a ratio is calculated for each "
+        "{pairs} pairs of trials, and the figures are the medians of those trials. In the first three tables, a ratio "
+        "is one side's median divided by the other side's median. In the other tables, a ratio is calculated for each "
         "pair of trials, and the table shows the median of those ratios."),
     "amqp10-machine": (
         "The rates and CPU times of AMQP 1.0 with 1 KiB are from a separate run of {pairs A1} pairs, with bellhop "
         "{bellhop A1} and RabbitMQ {rabbitmq A1} on {cpus A1} processors ({processor A1})."),
     "whole-way": table(
-        "body | direct, messages/s | through bellhop | ratio | range of the ratio",
+        "quorum queue | direct, messages/s | through bellhop | ratio | range of the ratio",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
               "{E1 range: @, bellhop / direct}", *SIZES)),
+    "classic": table(
+        "classic queue | direct, messages/s | through bellhop | ratio | range of the ratio",
+        *each("@ | {classic theirs: @, bellhop / direct} | {classic ours: @, bellhop / direct} | "
+              "{classic: @, bellhop / direct} | {classic range: @, bellhop / direct}", *list(SIZES)[2:])),
+    "classic-machine": (
+        "Measured with bellhop {bellhop classic} and RabbitMQ {rabbitmq classic}, on {cpus classic} processors "
+        "({processor classic}). {note classic}"),
     "floor": (
         "Small bodies are a little slower through bellhop, because they pass through two more processes. For "
         "comparison, when the plain TCP proxy HAProxy replaces each bellhop, the ratio is "
@@ -205,7 +214,7 @@ def render(results):
     def figure(found):
         part, kind, what = found.groups()
         if not what:
-            return str(results.get(f"{kind} setting" if kind else "setting", {}).get(part, "?"))
+            return str(results.get(f"{kind} setting" if kind else "setting", {}).get(part, "" if part == "note" else "?"))
         if not (sides := results["parts"].get(part, {}).get(what)):
             missing.add(part)
             return "?"

@@ -9,18 +9,20 @@ import time
 import traceback
 from functools import partial
 
-from . import buckets, directories, http_door, lines, page, processes, report, runs
+from . import buckets, directories, http_door, lines, page, processes, report, runs, whole_way
 from .services import bellhop_with_store
 
 QUEUE_TYPE = "quorum"
+OFFLOADED = ("64KiB", "256KiB", "1MiB", "10MiB")
 # The share of its usual messages that each id takes here.
 PARTS = {"E1": 0.75, "N1": 1, "C6": 1, "P4": 1, "memory": 1, "P1": 0.5, "P2": 0.7, "A1": 1, "Q1": 1, "Q2": 1,
          "Q3": 0.5, "Q4": 0.5, "Q5": 0.5, "P10": 0.5, "P11": 0.5, "A2": 0.5, "C3": 1, "C4": 0.5, "C5": 1,
-         "single": 1, "cloud": 1, "S1": 0.5, "S2": 1, "S3": 1}
+         "single": 1, "classic": 0.75, "cloud": 1, "S1": 0.5, "S2": 1, "S3": 1}
 # The page names the machine and the versions of these groups of parts separately, so each may be measured alone.
-WITH_OWN_SETTING = {"A1": {"A1"}, "cloud": {"cloud"}, "spool": {"P10", "S1", "S2", "S3"}}
+WITH_OWN_SETTING = {"A1": {"A1"}, "classic": {"classic"}, "cloud": {"cloud"}, "spool": {"P10", "S1", "S2", "S3"}}
 # The ids of which the page shows only some cases.
 NARROWED = {
+    "classic": lambda bench: whole_way.e1(dataclasses.replace(bench, queue_types=["classic"], sizes=OFFLOADED)),
     "C3": partial(buckets.c3, sizes_mib=[40]),
     "C6": lambda bench: directories.against_direct(bench, *bellhop_with_store(bench), QUEUE_TYPE),
     "P4": lambda bench: lines.p4_batching(bench, "on", QUEUE_TYPE),
@@ -44,8 +46,8 @@ def setting_of(bench):
             "bellhop": output_of(bench.bellhop_binary, "--version").split()[1]}
 
 
-def measure(bench, identities):
-    setting, results = setting_of(bench), page.load()
+def measure(bench, identities, note=None):
+    setting, results = setting_of(bench) | ({"note": note} if note else {}), page.load()
     if set(identities) == set(PARTS) or not results["parts"]:
         results = {"setting": setting, "parts": {}}
     for name, group in WITH_OWN_SETTING.items():
