@@ -214,7 +214,8 @@ def render(results):
     def figure(found):
         part, kind, what = found.groups()
         if not what:
-            return str(results.get(f"{kind} setting" if kind else "setting", {}).get(part, "" if part == "note" else "?"))
+            setting = results.get(f"{kind} setting" if kind else "setting", {})
+            return str(setting.get(part, "" if part == "note" else "?"))
         if not (sides := results["parts"].get(part, {}).get(what)):
             missing.add(part)
             return "?"
