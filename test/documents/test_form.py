@@ -35,7 +35,7 @@ def test_an_example_of_a_configuration_is_good(page, text, tmp_path):
     file = tmp_path / "bellhop.yaml"
     file.write_text(text)
     result = subprocess.run([binary(), "check", file], capture_output=True, text=True, cwd=tmp_path,
-                            env={**os.environ, "PASSWORD": "secret"})
+                            env={**os.environ, "PASSWORD": "secret", "APP_PASSWORD": "another"})
     assert (result.returncode, result.stderr) == (0, "")
 
 
