@@ -14,7 +14,7 @@ TESTS = pathlib.Path(__file__).resolve().parents[1]
 # A Python test has its folder's name as its label, except for these.
 LABELS = {"test_default_overruns.py": "long", "test_generated_losses.py": "long", "test_steady_publishers.py": "long",
           "documents": "unit", "style": "unit", "contract": "s3", "races": "clients",
-          "test_spool_rounds.py": "long", "test_debian13.py": "debian13",
+          "test_shaped_uploads.py": "long", "test_spool_rounds.py": "long", "test_debian13.py": "debian13",
           "test_slip_retry_waits.py": "long", "test_pipeline_runs.py": "long", "test_cluster.py": "long",
           "test_arm64.py": "arm64", "test_libraries.py": "newer", "test_files.py": "lint", "test_locks.py": "lint",
           "test_debian12.py": "debian12", "test_syntax13.py": "syntax13", "test_old_in_the_middle.py": "upgrade",
