@@ -65,6 +65,18 @@ def test_the_sites_user_reads_nothing_of_the_others(it, queue):
         assert channel.wait_for("channel.close").reply_code == 403
 
 
+def test_a_sites_itinerary_does_not_lead_to_the_commands(it):
+    stops = [{"exchange": "intake", "routingKey": "index"}, {"exchange": "commands", "routingKey": "oslo"}]
+    with amqp.connect(it.node.address, TIMEOUT_S, username="oslo", password="secret") as client:
+        client.channel().publish("intake", "index", b"no command",
+                                 headers={"acemq-routing-slip": json.dumps({"steps": stops})})
+    with amqp.connect(it.centre.start().socket, TIMEOUT_S) as worker:
+        channel = worker.channel()
+        channel.ack(channel.get_wait("intake.index", no_ack=False).delivery_tag)
+        assert it.owner.get_wait("bellhop.wait.1m.intake.index").body == b"no command"
+    assert it.owner.call("queue.declare", queue="commands.oslo", passive=True).message_count == 0
+
+
 def test_doctor_fails_only_for_the_sites_read(it):
     examined = it.command(it.site, "doctor")
     [failure] = [line for line in examined.stdout.splitlines() if line.startswith(("FAIL", "warn"))]

@@ -98,7 +98,8 @@ class Sites:
                 channel.call("exchange.declare", exchange=exchange, type="topic", durable=True)
                 channel.declare(queue, durable=True)
                 channel.call("queue.bind", queue=queue, exchange=exchange, routing_key=key)
-        self.run_block("import_definitions")
+            channel.declare("commands.oslo", durable=True)  # in `urgent`
+        self.run_block("--permissions")
         self.run_block("-p urgent")
 
     def connect(self, vhost="/"):
