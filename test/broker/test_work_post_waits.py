@@ -151,6 +151,20 @@ def test_a_stop_ends_a_wait_at_once(http_shop, who):
     assert shop.take("charge").body == b"order"
 
 
+def test_a_stop_hands_a_waiting_message_to_no_idle_thread(door, name):
+    """Before RabbitMQ 4.3, each thread's requeue would count against the delivery limit."""
+    queue, door, service = name("jobs"), door(), WebService(answer(503))
+    door.direct.declare(queue, durable=True, arguments={"x-queue-type": "quorum", "x-delivery-limit": 4})
+    door.direct.publish("", queue, b"x")
+    with service.listening(), Posting(door, queue, service.url, "--concurrency", 8) as work:
+        work.wait_error("status 503")
+        wait_until(lambda: waiting(door) == 7, what="the idle threads' receives")
+        work.process.terminate()
+        outcomes = work.outcomes()
+    assert door.direct.get_wait(queue).body == b"x"
+    assert outcomes == ["requeued"]
+
+
 def test_a_stop_ends_the_wait_for_a_connection(door):
     door = door()
     with Posting(door, door.queue, WebService().url, "--concurrency", 2) as work:

@@ -19,7 +19,8 @@ struct WorkShared {
   const std::string& socket;
   const WorkOptions& options;
   WorkSignals signals;
-  std::atomic<uint64_t> turns = 0;  // begun so far; each ends with one message, so --limit bounds them
+  std::atomic<uint64_t> turns = 0;   // begun so far; each ends with one message, so --limit bounds them
+  std::atomic<size_t> receives = 0;  // under way
   std::atomic<bool> has_given_up = false, has_announced_stop = false;
   FailureStreak failures{};
   ServiceState service{};  // with --post
