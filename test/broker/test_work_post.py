@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import socket
 import ssl
 
 import pytest
@@ -57,7 +58,8 @@ def test_without_a_rule_every_failure_parks_the_message_with_its_reason(door):
                 (answer(200, b"", *["Long: " + "x" * KIB] * 70), "headers exceed")]
     for number in range(len(failures)):
         door.direct.publish("", door.queue, b"%d" % number)
-    outcomes, _ = post(door, door.queue, WebService(*[each for each, _ in failures]), len(failures))
+    outcomes, errors = post(door, door.queue, WebService(*[each for each, _ in failures]), len(failures))
+    assert "parked: no whole answer from the service (" in errors
     assert outcomes == ["parked"] * len(failures)
     for number, (_, reason) in enumerate(failures):
         parked = door.direct.get_wait(door.queue + ".parked")
@@ -177,8 +179,19 @@ def test_https_needs_a_trusted_certificate(door, tmp_path):
     service = WebService(answer(204), b"", tls=context)
     with service.listening(), Posting(door, door.queue, service.url) as work:
         work.wait_error("certificate")
+        work.wait_error("SSL_CERT_FILE can name its authority")
     assert not service.requests
     assert post(door, door.queue, service, 2, env={"SSL_CERT_FILE": authority.ca})[0] == ["done", "parked"]
+
+
+def test_https_to_a_port_without_tls_says_what_to_write(door):
+    door = door()
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(30)
+        with Posting(door, door.queue, f"https://127.0.0.1:{listener.getsockname()[1]}/") as work:
+            with listener.accept()[0] as connection:
+                connection.sendall(answer(400))
+                work.wait_error("write http:// in --post")
 
 
 def test_max_failures_counts_failures_but_no_waits(door):

@@ -57,7 +57,7 @@ WorkVerdict judge_answer(const ServiceAnswer& answer, size_t request_head_bytes)
     return {Kind::park, with_body(said + " (check the service's limit for headers)", answer)};
   if (status / 100 == 2 && answer.end == End::whole) return {Kind::done};
   if (status / 100 == 4 && status != 408 && status != 409) return {Kind::fail, with_body(said, answer)};
-  if (status < 400) return {Kind::crash, "no whole answer from the service: " + answer.problem};
+  if (status < 400) return {Kind::crash, "no whole answer from the service (" + answer.problem + ")"};
   return {Kind::crash, with_body(said, answer)};
 }
 

@@ -21,6 +21,14 @@ constexpr size_t answer_head_bytes_max = size_t{64} * 1024, body_start_bytes_max
 // libcurl says goodbye in TLS before it closes the socket, and a service that has died acknowledges nothing.
 constexpr int tls_alert_bytes_max = 64;
 
+// libcurl's own words for these failures name no remedy.
+const char* advice_for(CURLcode code) {
+  if (code == CURLE_SSL_CONNECT_ERROR) return "; if this port has no TLS, write http:// in --post";
+  if (code == CURLE_PEER_FAILED_VERIFICATION)
+    return "; the certificate must name the host in --post, and SSL_CERT_FILE can name its authority";
+  return "";
+}
+
 }  // namespace
 
 ServiceRequest::ServiceRequest(const CurlLibrary& curl, const std::string& url, Authorities* authorities)
@@ -166,6 +174,7 @@ ServiceAnswer ServiceRequest::finish(CURLcode code) {
     curl_.easy_getinfo(easy_, CURLINFO_OS_ERRNO, &error);
     const bool errno_says_more = error != 0 && (code == CURLE_COULDNT_CONNECT || code == CURLE_RECV_ERROR);
     answer_.problem = errno_says_more ? errno_text(static_cast<int>(error)) : curl_.easy_strerror(code);
+    answer_.problem += advice_for(code);
   }
   curl_off_t retry_after_s = 0;
   curl_.easy_getinfo(easy_, CURLINFO_RETRY_AFTER, &retry_after_s);
