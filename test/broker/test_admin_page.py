@@ -13,6 +13,7 @@ from support.admin import Admin
 from support.backlog import NO_BROKER, config_for, message, write_spool
 from support.bellhop import Bellhop, run_cli
 from support.browser import Browser, forwarded
+from support.locked_broker import LockedBroker
 from support.publishing import declare, publisher
 from support.rabbitmq import free_port, wait_until
 from support.retries import TIMEOUT_S, Site, verdict
@@ -141,6 +142,16 @@ def test_it_shows_a_backlog_and_only_what_the_role_can_have(watched, browser, tm
     eventually(lambda: re.search(r"downaway for [1-9]", browser.texts("[data-tile=broker]")[0]), "the broker's absence")
     assert set(browser.each("figure", "each.dataset.graph")) == {"backlog", "messages", "publish-waits", *graphs}
     assert browser.each(":is(#runs, #steps):not([hidden])", "each.id") == sections
+
+
+def test_a_role_that_serves_only_dead_letters_sees_their_pipeline(rabbit, bellhop, browser, tmp_path):
+    port = free_port()
+    with LockedBroker(rabbit, bellhop, tmp_path) as shop:
+        shop.sidecar({"serves": ["scans.ocr.dlq"]}, pipelines={"scans": {"declare": True, "steps": ["ocr"]}},
+                     admin={"tcp": f"127.0.0.1:{port}"})
+        shop.direct.publish("", "scans.ocr.dlq", b"scan")
+        browser.open(f"http://127.0.0.1:{port}/")
+        eventually(lambda: browser.texts("[data-of='scans.ocr/dead']") == ["1"], "the dead letter at its step")
 
 
 def test_the_brokers_absence_counts_anew_after_its_return(spooling):
