@@ -31,9 +31,11 @@ void load_role(Section& root, Config& config) {
   if (!value) return;
   Section section(*value);
   if (!section.ok()) return;
-  const auto items_of = [&section](const char* key, const char* of) {
+  bool has_list = false;
+  const auto items_of = [&section, &has_list](const char* key, const char* of) {
     section.allow_empty(key);
     const auto list = section.find(key);
+    if (list) has_list = true;
     return (list ? list->sequence(of) : std::nullopt).value_or(std::vector<Value>{});
   };
   std::vector<std::string> pipelines;
@@ -56,7 +58,13 @@ void load_role(Section& root, Config& config) {
       item.warning("is not the queue of a step: did you mean " + quoted(meant) + "?");
     role.serves.push_back(*name);
   }
-  if (const auto reads = section.find("reads_runs")) role.reads_runs = reads->boolean().value_or(true);
+  if (const auto reads = section.find("reads_runs")) {
+    role.reads_runs = reads->boolean().value_or(true);
+    if (!role.reads_runs && !has_list && !pipelines.empty())
+      reads->warning(
+          "is the role's only key, so the service gets no permission to start or serve a pipeline: add "
+          "role.starts or role.serves");
+  }
   section.finish();
 }
 

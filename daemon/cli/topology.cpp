@@ -57,7 +57,8 @@ void print_permissions(const std::vector<config::Loaded>& files, bool as_json, s
   if (needs.read.contains(std::string(proto::run_stream)))
     print_problem(err,
                   "the read permission on bellhop.runs reveals the runs of all services in the virtual host, "
-                  "with their failure reasons; `role.reads_runs: false` withholds it");
+                  "with their failure reasons; to withhold it, add `reads_runs: false` to a `role` that has "
+                  "`starts` or `serves`");
   Json all;
   for (const auto& [kind, names] : needs.by_kind()) {
     const std::string pattern = permission_pattern(*names, whole_pipelines);

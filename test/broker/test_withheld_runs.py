@@ -58,3 +58,12 @@ def test_the_printed_permissions_say_what_the_right_reveals(bellhop, role, reads
     done = run_cli("topology", "--permissions", daemon.config_path)
     patterns = dict(line.split("\t") for line in done.stdout.splitlines())
     assert bool(re.search(patterns["read"], "bellhop.runs")) == ("failure reasons" in done.stderr) == reads
+
+
+@pytest.mark.parametrize("role, warns", [({"reads_runs": False}, True), (SITE, False),
+                                         ({"starts": [], "reads_runs": False}, False)])
+def test_a_role_that_only_withholds_the_runs_gets_a_warning(bellhop, role, warns):
+    """The file had no role before, and loses the permissions for its pipelines too."""
+    daemon = bellhop({**RULES, "broker": {"username": "guest", "password": "guest"}, "role": role}, start=False)
+    done = run_cli("check", daemon.config_path)
+    assert done.returncode == 0 and ("role.starts or role.serves" in done.stdout) == warns
