@@ -56,8 +56,6 @@ def test_a_missing_next_queue_is_not_the_jobs_fault(line):
     assert counted(line) == BLAMELESS
 
 
-@pytest.mark.xfail(BLAMELESS == 0, strict=True, raises=AssertionError,
-                   reason="`work` blames no job for a 404, so this one blocks its queue for ever")
 def test_a_job_whose_own_itinerary_leads_nowhere_is_counted(fleet):
     line = fleet({}, {}, arguments=QUORUM, advance="publish")
     stops = [slips.stop(line.name, key) for key in ("a", "nowhere")]
