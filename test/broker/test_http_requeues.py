@@ -7,6 +7,7 @@ import time
 import pytest
 
 from support import rabbitmq, slips
+from support.admin import Admin
 from support.bellhop import binary, run_cli
 from support.http import Door
 from support.rabbitmq import wait_until
@@ -97,6 +98,21 @@ def test_many_workers_do_not_use_up_the_delivery_limit_at_once(line, tmp_path):
             worker.terminate()
         assert [worker.wait(30) for worker in workers] == [0, 0]
     assert line.raw("a").body == b"job"
+
+
+def test_a_stop_hands_a_held_job_to_no_idle_thread(fleet, tmp_path):
+    """Before RabbitMQ 4.3, each thread's requeue would count against the delivery limit."""
+    line, go = fleet({}, {}, advance="publish"), tmp_path / "go"
+    admin = Admin(line.daemon.admin_socket)
+    line.start(b"job")
+    command = [binary(), "work", line.queue("a"), "--socket", line.daemon.socket, "--concurrency", "8", "--json",
+               "--", "sh", "-c", f"until [ -e {go} ]; do sleep 0.05; done; kill $PPID; exit 75"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as worker:
+        try:
+            wait_until(lambda: sum(each["count"] for each in admin.status()["http"]["workers"]) == 8, what="8 threads")
+        finally:
+            go.touch()
+        assert [json.loads(each)["outcome"] for each in worker.stdout] == ["requeued"]
 
 
 def test_a_hold_ends_before_the_steps_timeout(fleet):
