@@ -63,8 +63,8 @@ def test_a_payload_that_changes_during_its_upload_is_set_aside(always, cloud, bo
     it, admit = always(), cloud.proxy.admit
 
     def without_checksum(request):
-        """Some services do not compare it. Azure's is signed, so it has to stay."""
-        if cloud.type != "azure":
+        """Some services do not compare it. A signed one has to stay, or the server would cut the request short."""
+        if cloud.type == "gcs":
             request.forwarded.pop("content-md5", None)
         return admit(request)
     cloud.proxy.admit = without_checksum
