@@ -4,6 +4,8 @@ All ways meet each event together, with the real waits. README.md describes the 
 """
 
 import functools
+import select
+import selectors
 
 import pytest
 from default_events import EVENTS, broker_restart
@@ -22,6 +24,24 @@ TABLE = {**EVENTS, **OVERRUNS}
 # returned in between, the loss would depend on which of the pool's processes had published before.
 TABLE["broker"] = EVENTS["broker"]._replace(libraries=("python-pika", "python-aio-pika", "node-amqplib"))
 TABLE["broker, 20 s"] = EVENTS["broker"]._replace(play=functools.partial(broker_restart, down_s=20))
+
+
+def select_by_poll(readers, writers, _, timeout=None):
+    events = dict.fromkeys(readers, selectors.EVENT_READ)
+    for each in writers:
+        events[each] = events.get(each, 0) | selectors.EVENT_WRITE
+    with selectors.PollSelector() as selector:
+        for each, wanted in events.items():
+            selector.register(each, wanted)
+        ready = selector.select(timeout)
+    return ([key.fileobj for key, found in ready if found & selectors.EVENT_READ],
+            [key.fileobj for key, found in ready if found & selectors.EVENT_WRITE], [])
+
+
+@pytest.fixture(autouse=True)
+def many_descriptors(monkeypatch):
+    """Over all these trials, the numbers of descriptors pass 1,023, which is the highest that select() can watch."""
+    monkeypatch.setattr(select, "select", select_by_poll)
 
 
 @pytest.fixture(scope="module")
