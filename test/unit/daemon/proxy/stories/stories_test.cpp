@@ -69,6 +69,7 @@ std::map<uint64_t, std::string> listed_seeds() {
 // Only the standby's symptoms each stand for one fault. In another range, "job 1 is lost" has many causes.
 bool has_known_symptom(const std::map<uint64_t, std::string>& listed, uint64_t seed,
                        const std::string& fault) {
+  if (fault.ends_with(" is lost")) return false;  // the check's own words, which name no cause
   const auto is_standbys = [](uint64_t each) { return range_of(each).play == play_standby_story; };
   return is_standbys(seed) && std::ranges::any_of(listed, [&](const auto& each) {
            return is_standbys(each.first) && each.second == fault;
