@@ -37,6 +37,8 @@ class Clock {
     return true;
   }
 
+  // Draw at most once in the arguments of one call. Compilers evaluate arguments in different orders, so a
+  // seed would have another story in each build.
   uint64_t below(uint64_t bound) { return random_() % bound; }
   bool one_in(uint64_t count) { return below(count) == 0; }
 

@@ -143,7 +143,10 @@ class Story {
 
   // --- incidents: the broker goes ---
   void cuts_connections() { cut_connections(some_time_ms()); }
-  void restarts_broker() { restart_broker(some_time_ms(), clock_.below(15'000)); }
+  void restarts_broker() {
+    const uint64_t for_ms = clock_.below(15'000);
+    restart_broker(some_time_ms(), for_ms);
+  }
   void silences_broker() {
     heartbeat_s_ = 2;
     lose_broker(some_time_ms(), "the broker falls silent", [this] { broker_.vanish(clock_.below(10'000)); });
