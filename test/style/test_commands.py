@@ -34,9 +34,10 @@ if [[ " $* " == *" $INTERRUPTED "* ]]; then kill -KILL $PPID; fi
 def ci(tmp_path):
     """Runs a script of .ci/ with RUN as its test/run. Returns the process, with `calls`, `stages` and `earlier`."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / "test").mkdir()
-    (tmp_path / "test" / "run").write_text(RUN)
-    (tmp_path / "test" / "run").chmod(0o755)
+    (tmp_path / "test/stories").mkdir(parents=True)
+    for name, text in ("run", RUN), ("stories/compare", '#!/bin/sh\n[ "$FAILING" != compare ]\n'):
+        (tmp_path / "test" / name).write_text(text)
+        (tmp_path / "test" / name).chmod(0o755)
 
     def script(name, *arguments, failing="nothing", interrupted="nothing"):
         done = subprocess.run([tmp_path / ".ci" / name, *arguments], capture_output=True, text=True,
@@ -182,6 +183,12 @@ def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):
     passed, failed = ci("weekly"), ci("weekly", failing="arm64")
     assert (passed.returncode, failed.returncode, failed.stderr) == (0, 1, "Failed: arm64\n")
     assert failed.calls == passed.calls
+
+
+def test_stories_that_differ_between_the_compilers_fail_their_job(ci):
+    done = ci("weekly", "same_stories", failing="compare")
+    assert (done.returncode, done.stderr) == (1, "Failed: same_stories\n")
+    assert ["--asan" in call for call in done.calls] == [False, True]
 
 
 def test_the_weekly_jobs_together_are_the_weekly_run(ci):
