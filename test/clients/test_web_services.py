@@ -17,6 +17,7 @@ import yaml
 
 from support import http
 from support.bellhop import ROOT, binary
+from support.certificates import Authority
 from support.documents import blocks
 from support.http_shop import HttpShop
 from support.publishing import KIB, MIB, count
@@ -45,7 +46,7 @@ def shop_of(door, broker, name, stack):
 
 @pytest.fixture
 def serve(stack, tmp_path):
-    return lambda kind: [stack.enter_context(each) for each in SERVICES[kind](tmp_path)]
+    return lambda kind, *more: [stack.enter_context(each) for each in SERVICES[kind](tmp_path, *more)]
 
 
 @pytest.fixture
@@ -124,6 +125,24 @@ def test_a_frameworks_own_refusals_undo_no_order(shop_of, serve, token, kind):
     shop.settle(shop.receive("reserve"), "next", b"order", {"Amqp-Headers": json.dumps({"second": "x" * 9000})})
     with Posting(shop.door, shop.queue("charge"), url + "/ok", *token, "-n", 1) as work:
         assert work.outcomes() == ["parked"] and "limit for headers" in work.errors
+    shop.assert_all_settled()
+
+
+@pytest.mark.parametrize("kind", ["express", "php"])
+@pytest.mark.parametrize("body", [b"order", bytes(7 * MIB)], ids=["small", "large"])
+def test_plain_http_to_a_tls_port_undoes_no_order(shop_of, serve, token, tmp_path, kind, body):
+    """Node closes the connection without an answer, and nginx answers 400."""
+    shop, authority = shop_of({"name": "reserve", "undo": True}, "charge"), Authority(tmp_path)
+    url = serve(kind, authority.issue("service", names=["127.0.0.1"]))[0].url + "/ok"
+    shop.start(b"order")
+    shop.settle(shop.receive("reserve"), "next", body)
+    with Posting(shop.door, shop.queue("charge"), url, *token) as work:
+        wait_until(lambda: work.errors, what="a word of work")
+        work.process.terminate()
+        assert work.outcomes() == ["requeued"] and "write https:// in --post" in work.errors
+    with Posting(shop.door, shop.queue("charge"), url.replace("http:", "https:"), *token, "-n", 1,
+                 env={"SSL_CERT_FILE": authority.ca}) as work:
+        assert work.outcomes() == ["done"]
     shop.assert_all_settled()
 
 

@@ -34,7 +34,7 @@ http {{
   scgi_temp_path {folder}/scgi;
   uwsgi_temp_path {folder}/uwsgi;
   server {{
-    listen 127.0.0.1:{port};
+    listen 127.0.0.1:{port}{tls};
     client_max_body_size 8m;
     location / {{
       include /etc/nginx/fastcgi_params;
@@ -76,9 +76,9 @@ class Server:
             self.process.wait()
 
 
-def express(_):
-    port = free_port()
-    return [Server(port, ["node", FOLDER / "express.js", port])]
+def express(_, identity=None):
+    port, tls = free_port(), [identity.cert, identity.key] if identity else []
+    return [Server(port, ["node", FOLDER / "express.js", port, *tls])]
 
 
 def flask(_):
@@ -88,11 +88,13 @@ def flask(_):
                           "--log-level", "warning", "flask_service:app"])]
 
 
-def php(folder):
+def php(folder, identity=None):
+    """With an `identity`, nginx speaks TLS."""
     port, php_port = free_port(), free_port()
+    tls = f" ssl; ssl_certificate {identity.cert}; ssl_certificate_key {identity.key}" if identity else ""
     (folder / "fpm.conf").write_text(FPM.format(folder=folder, port=php_port))
     (folder / "nginx.conf").write_text(NGINX.format(folder=folder, port=port, php_port=php_port,
-                                                    script=FOLDER / "index.php",
+                                                    script=FOLDER / "index.php", tls=tls,
                                                     user="user root;" if os.geteuid() == 0 else ""))
     fpm = max(glob.glob("/usr/sbin/php-fpm*"))
     return [Server(port, ["/usr/sbin/nginx", "-e", folder / "nginx.log", "-c", folder / "nginx.conf"], signal.SIGQUIT),
