@@ -1,5 +1,8 @@
 """One request's error, or its stopped transfer, hurts no other request."""
 
+import contextlib
+import os
+import pathlib
 import select
 import socket
 
@@ -122,19 +125,30 @@ def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection
     wait_connections(0)
 
 
+def open_files_in(folder, daemon):
+    """A scratch file has no name, so only its descriptor shows it."""
+    paths = []
+    for each in pathlib.Path(f"/proc/{daemon.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            paths.append(os.readlink(each))
+    return [path for path in paths if path.startswith(f"{folder}/")]
+
+
 def test_stopped_transfers_hold_up_nobody_and_are_cut_after_75_seconds(door, name, tmp_path):
-    """But a client that waits for bellhop is not."""
-    clock = MovedClock(tmp_path)
-    door = door(SHORT_DRAIN | NO_HEARTBEATS, env=clock.env)
+    """But a client that waits for bellhop is not, and neither is a chunked publish on a Unix socket."""
+    clock, scratch = MovedClock(tmp_path), tmp_path / "scratch"
+    scratch.mkdir()
+    door = door(SHORT_DRAIN | NO_HEARTBEATS, env={**clock.env, "TMPDIR": str(scratch)})
     target = f"/v1/queues/{door.queue}"
     door.direct.declare(name("quiet"))
-    patient, reader, *writers = (Wire(door.address) for _ in range(4))
+    patient, reader, chunked, *writers = (Wire(door.address) for _ in range(5))
     patient.send(request("POST", f"/v1/queues/{name('quiet')}/receive?wait=10m"))
     assert door.post(target, pattern(20 * MIB)).status == 204
     reader.send(request("POST", f"{target}/receive?wait=20s&lease=1s"))
     reader.socket.recv(1)
     writers[0].send(request("POST", target, {"Content-Length": 100}, b"half"))
     writers[1].send(request("POST", target, {"Content-Length": 5 * MIB}, pattern(2 * MIB)))
+    chunked.send(request("POST", target, {"Transfer-Encoding": "chunked"}, b"500000\r\n" + pattern(2 * MIB)))
     for body in (b"small", pattern(MIB)):
         assert door.post(target, body).status == 204
         assert door.post(f"{target}/receive?wait=20s&lease=10m").body == body
@@ -143,6 +157,9 @@ def test_stopped_transfers_hold_up_nobody_and_are_cut_after_75_seconds(door, nam
     clock.move(door, 76)
     assert [writer.rest() for writer in writers] == [b""] * 2
     wait_until(lambda: count(door.direct, door.queue) == 1 and not door.daemon.debris(), what="the unread message in its queue")
-    assert len(door.daemon.objects()) == 2
     door.direct.publish("", name("quiet"), b"at last")
     assert patient.answer().body == b"at last"
+    assert not select.select([chunked.socket], [], [], 0)[0] and open_files_in(scratch, door.daemon)
+    chunked.close()
+    wait_until(lambda: not open_files_in(scratch, door.daemon), what="the end of the chunked body's scratch file")
+    assert (count(door.direct, door.queue), len(door.daemon.objects()), door.daemon.debris()) == (1, 2, [])
