@@ -8,6 +8,7 @@ import pytest
 from support import rabbitmq
 from support.bellhop import binary
 from support.http import Wire, request
+from support.proxy import Proxy
 from support.publishing import count
 
 
@@ -18,17 +19,33 @@ def own_rabbit():
     node.stop()
 
 
+def burst(door, publishes):
+    publish = request("POST", f"/v1/queues/{door.queue}", body=b"x")
+    with contextlib.ExitStack() as stack:
+        with door.daemon.frozen():
+            wires = [stack.enter_context(contextlib.closing(Wire(door.address))) for _ in range(publishes)]
+            for wire in wires:
+                wire.send(publish)
+        assert [wire.answer().status for wire in wires] == [204] * publishes
+
+
 def test_a_burst_of_publishes_stays_within_channel_max(own_rabbit, door):
     door = door()
-    publish = request("POST", f"/v1/queues/{door.queue}", body=b"x")
-    for burst_count in (60, 150):  # before and after a connection has learned the limit
-        with contextlib.ExitStack() as stack:
-            with door.daemon.frozen():
-                wires = [stack.enter_context(contextlib.closing(Wire(door.address))) for _ in range(burst_count)]
-                for wire in wires:
-                    wire.send(publish)
-            assert [wire.answer().status for wire in wires] == [204] * burst_count
+    for publishes in (60, 150):  # before and after a connection has learned the limit
+        burst(door, publishes)
     assert count(door.direct, door.queue) == 210
+
+
+@pytest.mark.parametrize("channels, connections_max", [(24, 5), (1000, 1)])
+def test_a_first_burst_opens_no_more_connections_than_it_fills(own_rabbit, door, channels, connections_max):
+    own_rabbit.eval(f"application:set_env(rabbit, channel_max, {channels}).")
+    with Proxy(own_rabbit.address) as proxy:
+        door = door({"broker": {"url": proxy.url}})
+        before = proxy.accepted
+        burst(door, 115)  # a session keeps one channel for itself, so 24 leaves 23
+        assert proxy.accepted - before <= connections_max
+        door.daemon.stop()
+    assert count(door.direct, door.queue) == 115
 
 
 def test_the_limit_of_connections_is_a_503_that_work_outlasts(own_rabbit, door, name):
