@@ -100,6 +100,28 @@ def test_many_workers_do_not_use_up_the_delivery_limit_at_once(line, tmp_path):
     assert line.raw("a").body == b"job"
 
 
+@pytest.mark.parametrize("arguments", [QUORUM, {}], ids=["quorum", "classic"])
+def test_a_job_whose_result_is_always_refused_holds_up_only_one_thread(fleet, tmp_path, arguments):
+    """The bad job comes back to the head of the queue. A thread that pauses after its requeue leaves the job to the
+    next thread, until all of them pause."""
+    line, runs = fleet({}, {}, arguments=arguments, advance="publish"), tmp_path / "runs"
+    line.site.direct.call("queue.delete", queue=line.queue("b"))
+    line.site.direct.declare(line.queue("b"), arguments={"x-max-length-bytes": 1000, "x-overflow": "reject-publish"},
+                             durable=True)
+    line.site.direct.call("queue.bind", queue=line.queue("b"), exchange=line.name, routing_key="b")
+    line.start(b"bad", *[b"good"] * 40)
+    script = f"read job; echo $job >>{runs}; if [ $job = bad ]; then head -c 2000 /dev/zero; fi; sleep 0.02"
+    with subprocess.Popen([binary(), "work", line.queue("a"), "--socket", line.daemon.socket, "--concurrency", "2",
+                           "--", "sh", "-c", script], stderr=subprocess.PIPE) as worker:
+        try:
+            wait_until(lambda: line.site.count(line.queue("b")) == 40, what="the good jobs' results")
+        finally:
+            worker.terminate()
+        assert b"(502)" in worker.communicate(timeout=30)[1]
+    assert runs.read_text().split().count("bad") < 20
+    assert line.raw("a").body == b"bad"
+
+
 def test_a_stop_hands_a_held_job_to_no_idle_thread(fleet, tmp_path):
     """Before RabbitMQ 4.3, each thread's requeue would count against the delivery limit."""
     line, go = fleet({}, {}, advance="publish"), tmp_path / "go"
