@@ -332,16 +332,19 @@ void Session::read_gone_client() {
 
 // --- after the broker ---
 
-// A direct connection would also have taken what back-pressure has left in the client's socket, and an ack in
-// there decides what is kept. Later frames stay out: their client may see the close, and send them again.
+// A direct connection would also have taken what back-pressure or a drain's rest has left in the client's
+// socket, and an ack in there decides what is kept. Later frames stay out: their client may see the close,
+// and send them again.
 void Session::keep_unsent_publishes(bool has_answered) {
   if (!lifecycle_.is_open() || late_leg_ != nullptr || state_.client.gets_every_outcome) return;
   for (Channel& channel : relay()->channels().visit(ChannelGroup::all)) {
     if (!has_answered) channel.unread.clear();
   }
-  const auto has_waiting = [this](const Channel& each) {
-    return LatePublishes::serves(each) && (stall_ != WaitReason::none || memory_.over_budget() ||
-                                           each.publishes.has_publishes() || !each.unread.empty());
+  const bool is_held_back = stall_ != WaitReason::none || memory_.over_budget() ||
+                            (lifecycle_.state() == State::resting && has_unread_input());
+  const auto has_waiting = [is_held_back](const Channel& each) {
+    return LatePublishes::serves(each) &&
+           (is_held_back || each.publishes.has_publishes() || !each.unread.empty());
   };
   const bool expects_more = relay()->has_no_ack_to_hand_over() && relay()->unacknowledged() == 0 &&
                             relay()->channels().any(LatePublishes::serves);
