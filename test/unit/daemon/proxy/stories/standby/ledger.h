@@ -27,6 +27,7 @@ class Ledger {
     PublishRecord& publish = publishes_.emplace(id, std::move(made)).first->second;
     publish.channel->publishes.push_back(&publish);
     publish.number = publish.channel->publishes.size();
+    publish.place = publishes_.size();
     return publish;
   }
   PublishRecord& of(const Message& message) { return publishes_.at(message.id()); }
@@ -132,6 +133,7 @@ class Ledger {
   }
 
   void judge() {
+    broker_.note_unread();
     for (const ChannelRecord& channel : channels_) {
       std::string_view closed_by;  // the excuse of a publish that has cost the channel
       const PublishRecord* closer = nullptr;
@@ -142,7 +144,8 @@ class Ledger {
         if (closed_by.empty() && channel.ended_ms != never) closed_by = why_it_closes(*(closer = publish));
         if (closed_by == manual::spool_outage) check_passing(*publish, *closer);
         if (publish->is_safe() || has_reached_broker(*publish)) continue;
-        expect(excuses_loss(clock_, !closed_by.empty(), closed_by) || is_lost_with_connection(*publish),
+        expect(excuses_loss(clock_, !closed_by.empty(), closed_by) || is_lost_with_connection(*publish) ||
+                   is_lost_to_drain_in_alarm(*publish),
                *publish, "is lost");
       }
     }
@@ -153,6 +156,7 @@ class Ledger {
   bool has_drain = false;
   Outages outages;
   std::vector<uint64_t> kills_ms;
+  std::function<bool(uint64_t)> was_drain_out_of_time;
   uint64_t recovered_ms = never;  // from then on, confirms must come from the broker
   // The mail whose ack may take effect, and the result that its worker has published before. That may be
   // null.
@@ -245,7 +249,8 @@ class Ledger {
       return;
     const auto costs_channel = [](const PublishRecord* each) { return each->queue == no_exchange; };
     expect(std::ranges::any_of(channel.publishes, costs_channel) ||
-               is_behind_upload(publish, never, connection.unread_from_ms),
+               is_behind_upload(publish, never, connection.unread_from_ms) ||
+               clock_.excuses(was_unread_in_alarm(publish), manual::unread_in_alarm),
            publish, "is not moved to the spool when its broker is lost");
   }
   // The link has ended before the confirm was through. bellhop itself gives a link up only in a drain or in
@@ -329,6 +334,19 @@ class Ledger {
              store_.history_of(each->payload).stored_ms >= to_ms && each->begun_ms <= from_ms;
     });
   }
+  // An alarm has blocked its link, and so a large body in front of it, on any channel, was not stored while
+  // that link lasted. bellhop reads nothing behind such a body.
+  bool was_unread_in_alarm(const PublishRecord& publish) const {
+    const ConnectionRecord* const connection = publish.channel->connection;
+    const Broker::Peer* const link = last_link(*connection);
+    const auto stops_reading = [&](const PublishRecord& each) {
+      return each.channel->connection == connection && each.place < publish.place &&
+             each.spools == Spools::no && each.payload.size() > claim_threshold_bytes &&
+             store_.history_of(each.payload).stored_ms >= link->wire->closed_ms();
+    };
+    return link->was_blocked &&
+           std::ranges::any_of(publishes_, [&](const auto& each) { return stops_reading(each.second); });
+  }
   // A session that has lost its broker closes the client, and keeps its publishes until the spool has them.
   bool was_killed_while_kept(const PublishRecord& publish) const {
     return publish.was_killed_unwritten || std::ranges::any_of(kills_ms, [&](uint64_t at_ms) {
@@ -375,6 +393,18 @@ class Ledger {
             excuses_loss(clock_,
                          connection.was_drained && outages.overlap(publish.begun_ms, connection.ended_ms),
                          manual::unconfirmed_losses));
+  }
+  // It has no copy, and was still in the socket of a blocked broker when a drain gave that link up.
+  bool is_lost_to_drain_in_alarm(const PublishRecord& publish) {
+    const ConnectionRecord& connection = *publish.channel->connection;
+    const Broker::Peer* const link = last_link(connection);
+    if (publish.spools != Spools::no || !connection.was_drained || link == nullptr || !link->was_blocked ||
+        !broker_.lost_in_transit.contains(publish.id))
+      return false;
+    if (excuses_loss(clock_, was_drain_out_of_time(link->wire->closed_ms()), manual::unconfirmed_losses))
+      return true;
+    clock_.expect(!connection.takes_jobs, symptom::blocked_consumer_in_drain);
+    return false;
   }
 
   Clock& clock_;

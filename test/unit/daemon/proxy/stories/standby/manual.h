@@ -18,6 +18,8 @@ inline constexpr std::string_view spool_passed_by =
     "docs/reference/spool.md: Why was a message on a spooling route not spooled?";
 inline constexpr std::string_view first_publishes_in_drain =
     "docs/reference/stopping.md: Can a drain drop a channel's first publishes?";
+inline constexpr std::string_view unread_in_alarm =
+    "docs/reference/stores.md: Can a stuck publisher fill the store?";
 
 }  // namespace bellhop::test::model::manual
 
@@ -28,5 +30,7 @@ inline constexpr const char* slow_refusal =
     "with spool.when: always, a client waits for the broker behind the spool's refusal of a publish";
 inline constexpr const char* forgotten_declaration =
     "with spool.when: always, a confirmed message is lost because the spool has not kept its declaration";
+inline constexpr const char* blocked_consumer_in_drain =
+    "a drain gives up a consumer's blocked link early, with a publish that the broker has not read";
 
 }  // namespace bellhop::test::model::spooling::symptom

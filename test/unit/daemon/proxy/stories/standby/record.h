@@ -38,6 +38,7 @@ struct ConnectionRecord {
   bool may_need_broker = false;       // for a request, or for a publish that the spool does not take
   bool has_long_declaration = false;  // which bellhop does not remember
   bool has_answered_channel = false;  // with confirms or transactions
+  bool takes_jobs = false;            // it has a consumer with acks
 };
 
 struct PublishRecord;
@@ -81,6 +82,7 @@ struct PublishRecord {
   ChannelRecord* channel;
   uint64_t begun_ms, whole_ms;  // when its first frame and its last one reach bellhop's socket
   size_t number = 0;            // on its channel, from 1
+  size_t place = 0;             // among all of the story, in the order of their writes
 
   bool may_stay_unread = false;    // by back-pressure, or behind a start whose exchange bellhop asks for
   bool is_patient = false;         // in an outage, because its connection has not used the spool yet

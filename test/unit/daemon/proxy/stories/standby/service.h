@@ -228,6 +228,7 @@ class Service {
     if (consumes || mode == Mode::transactions || habits_.has_exclusive_queue || habits_.has_long_declaration)
       own.needs_broker = true;
     own.record.has_long_declaration = habits_.has_long_declaration;
+    own.record.takes_jobs = habits_.consumes || habits_.consumes_own_orders;
     if (own.needs_broker || habits_.has_chores || habits_.declares_later || habits_.has_auto_delete_queue)
       own.record.may_need_broker = true;
     const auto enter_mode = [&channel, mode](const proto::Frame&) { channel.mode = mode; };

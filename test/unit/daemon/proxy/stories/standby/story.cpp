@@ -390,6 +390,7 @@ class StandbyStory {
     };
     broker_.on_login = [this](const Broker::Peer& peer) { on_login(peer); };
     broker_.on_confirm_lost = [](const Message&) {};  // the ledger asks the message's link
+    ledger_.was_drain_out_of_time = [this](uint64_t at_ms) { return sidecar_->was_out_of_time(at_ms); };
   }
   void start() {
     std::string traits;
