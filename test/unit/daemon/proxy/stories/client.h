@@ -19,6 +19,8 @@ inline Buffer missing_queue_declaration(uint16_t channel) {
 
 class Client {
  public:
+  static constexpr uint16_t channel_max = 199;
+
   // None is called after leave(). on_end() is for the socket's end, also before on_open().
   struct Calls {
     std::function<void()> on_open;
@@ -54,7 +56,7 @@ class Client {
     sidecar.accept(wire);
     proto::put_field(properties, "connection_name", name);
     send(joined({greeting_header(), connection_start_ok(user, sidecar.broker.password, properties),
-                 connection_tune(proto::method::connection_tune_ok, {199, frame_bytes_max, 0}),
+                 connection_tune(proto::method::connection_tune_ok, {channel_max, frame_bytes_max, 0}),
                  connection_open()}));
   }
 

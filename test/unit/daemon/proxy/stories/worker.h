@@ -351,6 +351,7 @@ class Worker {
   void start_later(uint64_t pause_ms = 0) {
     forget_channel();
     last_channel_ = 1;
+    freed_channels_.clear();
     later(pause_ms + 1 + clock_.below(100), [this] {
       if (!sidecar.is_listening()) return start_later();
       // Each process is a user of its own, so that its limits do not depend on how soon the last one has
@@ -422,10 +423,15 @@ class Worker {
   }
   Client& second() const { return *second_; }
   static Buffer channel_open(uint16_t id) { return named(id, proto::method::channel_open, ""); }
-  // Each publish gets a new one, because a channel that is closing would discard it.
+  // Each publish gets a new one, because a channel that is closing would discard it. When the numbers have
+  // run out, it takes that of a closed channel.
   uint16_t open_channel(Client& connection) {
-    say(channel_open(++last_channel_), connection);
-    return last_channel_;
+    std::set<uint16_t>& freed = freed_channels_[&connection];
+    const uint16_t id = last_channel_ < Client::channel_max || freed.empty()
+                            ? ++last_channel_
+                            : freed.extract(freed.begin()).value();
+    say(channel_open(id), connection);
+    return id;
   }
 
   // Some workers' frames arrive in one read.
@@ -468,7 +474,7 @@ class Worker {
       clock_.expect(!is_consumers || may_lose_channel_ || excuse_offset_hop(text),
                     "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
-      if (!is_consumers) return;
+      if (!is_consumers) return void(freed_channels_[&connection].insert(frame.channel));
       if (!text.starts_with("NOT_FOUND")) return leave(true);
       forget_channel();
       open_consumer_channel(1);
@@ -663,6 +669,7 @@ class Worker {
   std::vector<std::pair<Job*, uint64_t>> early_acks_;  // with their times
   std::vector<Job*> offset_hops_;                      // on its present channel
   uint16_t last_channel_ = 0;
+  std::map<const Client*, std::set<uint16_t>> freed_channels_;
   std::map<uint16_t, uint64_t> last_publish_;                                    // by channel
   std::map<std::pair<uint16_t, uint64_t>, std::function<void(bool)>> confirms_;  // by channel and tag
   std::map<uint16_t, Delivery> arriving_;                                        // by channel
