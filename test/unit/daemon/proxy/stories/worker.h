@@ -259,7 +259,12 @@ class Worker {
   void asks_to_fail() { send_verdict("bellhop.fail"); }
   void nacks_and_exits() {
     say(requeue(tag_, false));
-    stop(true, true);
+    // A library sends no cancel while it awaits that consumer's consume-ok.
+    if (is_resuming_) {
+      exits_when_resumed_ = true;
+    } else {
+      stop(true, true);
+    }
   }
   void hangs() {
     work_.close_due_ms.emplace(first_->name, Clock::start_ms + Work::timeout_ms);
@@ -269,6 +274,7 @@ class Worker {
   void closes_channel() {
     is_working_ = true;
     work_.closed_ms.emplace(first_->name, clock_.now_ms);
+    closing_channel_ = channel_;
     say(close(channel_, 200, "bye"));
   }
 
@@ -344,6 +350,8 @@ class Worker {
     confirms_.clear();
     last_publish_.clear();
     is_working_ = is_consuming_ = awaits_get_ = is_recovering_ = false;
+    is_resuming_ = exits_when_resumed_ = false;
+    closing_channel_ = 0;
     returned_.reset();
     on_answer_ = nullptr;
     stop_rejects_.reset();
@@ -404,6 +412,17 @@ class Worker {
       flush();
     });
   }
+  void on_consume_ok() {
+    is_consuming_ = true;
+    is_resuming_ = false;
+    std::exchange(exits_when_resumed_, false) ? stop(true, true) : poll_later();
+  }
+  void on_cancel_ok() {
+    if (closing_channel_ == 1) return;  // a library sends nothing behind its own close
+    if (stop_rejects_) return closes_channel();
+    is_resuming_ = true;
+    say(consume(1, work_.queue, "c"));
+  }
   void later(uint64_t ms, const Clock::Event& event) {
     clock_.after(ms, [this, life = channel_life_, event] {
       if (life == channel_life_) event();
@@ -463,10 +482,9 @@ class Worker {
       on_confirm(frame.channel, proto::decode_settle(frame.payload).value(), number == method::basic_ack);
     } else if (number == method::basic_consume_ok && frame.channel == 1 &&
                proto::decode_consume_ok(frame.payload).value() == "c") {
-      is_consuming_ = true;
-      poll_later();
+      on_consume_ok();
     } else if (number == method::basic_cancel_ok) {
-      stop_rejects_ ? closes_channel() : say(consume(1, work_.queue, "c"));
+      on_cancel_ok();
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
@@ -678,6 +696,8 @@ class Worker {
   void (Worker::*on_answer_)() = nullptr;
   std::optional<Message> returned_;  // while it arrives
   bool is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
+  bool is_resuming_ = false, exits_when_resumed_ = false;  // it polls, and awaits a consume-ok
+  uint16_t closing_channel_ = 0;                           // by its own close
   bool is_working_ = false, may_lose_channel_ = false;
   struct EarlierTicket {
     std::string address;
