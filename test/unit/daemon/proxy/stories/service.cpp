@@ -383,7 +383,7 @@ void Service::on_settled(const Message& message, const Broker::Peer& peer, Broke
 }
 
 void Service::on_taken_back(const Message& message, const Broker::Peer& peer) {
-  channel_of(message, peer).given_back[message.tag] = message.id();
+  channel_of(message, peer).given_back.insert_or_assign(message.tag, message);
   item_of(message)->spare_copies++;
 }
 
@@ -415,13 +415,13 @@ void Service::on_confirm_lost(const Message& message) {
 // A settlement counts even if it stands behind an upload, and the service has left meanwhile.
 void Service::judge(const Channel& channel) {
   const Client& client = *channel.life->client;
-  for (const auto& [tag, id] : channel.given_back) {
+  for (const auto& [tag, task] : channel.given_back) {
     const auto said = channel.settlements.find(tag);
     clock_.expect(
         said == channel.settlements.end() || said->second.how == Broker::Settled::requeued ||
             clock_.excuses(has_dropped_result(channel, said->second.results), manual::failed_upload) ||
             clock_.excuses(channel.was_timed_out || was_cut_off(channel), manual::at_least_once),
-        id + " comes again, although " + client.name + " has settled it");
+        task.id() + " comes again, although " + client.name + " has settled it");
   }
 }
 
@@ -473,6 +473,19 @@ bool Service::is_lost_to_incident(const Item& alert) const {
           }));
 }
 
+// The broker has gone while an earlier delivery of the alert's channel was waiting for its payload. A fetch
+// for another delivery of the same task does not count.
+bool Service::is_behind_unfetched_task(const Item& alert) const {
+  const Client& client = *alert.channel->life->client;
+  return alert.is_claim && client.has_lost_broker() &&
+         std::ranges::any_of(alert.channel->given_back, [&](const auto& each) {
+           const Message& delivery = each.second;
+           const Item& task = items_.at(delivery.id());
+           return task.is_claim && delivery.delivered_ms <= alert.sent_ms &&
+                  !store_.was_fetched(task.payload, delivery.delivered_ms, client.peer()->lost_ms);
+         });
+}
+
 // The end of its channel alone must not lose it.
 void Service::judge_alert(const std::string& id, const Item& alert) {
   if (alert.ends != 0) return;
@@ -480,17 +493,11 @@ void Service::judge_alert(const std::string& id, const Item& alert) {
   const bool has_met_closed_socket = channel.life->has_dropped_socket && channel.ended_ms == UINT64_MAX;
   // A session whose client has left does not wait out an alarm if that client had consumers with acks.
   const bool has_blocked_park = channel.life->has_left && sidecar_.broker.has_blocked_park(id);
-  const bool is_behind_task = alert.is_claim && channel.life->client->has_lost_broker() &&
-                              std::ranges::any_of(channel.given_back, [&](const auto& each) {
-                                const Item& task = items_.at(each.second);
-                                return task.is_claim && store_.history_of(task.payload).fetched_ms >=
-                                                            channel.life->client->peer()->lost_ms;
-                              });
   clock_.expect(
       excuses_loss(clock_, alert.was_park_refused, manual::lost_park) ||
           excuses_loss(clock_, has_met_closed_socket || has_blocked_park || is_lost_to_incident(alert),
                        manual::no_ack_losses) ||
-          clock_.excuses(is_behind_task, known::claim_behind_job),
+          clock_.excuses(is_behind_unfetched_task(alert), known::claim_behind_job),
       id + " is neither handed over nor parked");
 }
 

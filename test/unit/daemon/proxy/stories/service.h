@@ -44,7 +44,7 @@ class Service {
     std::map<std::string, uint64_t> consumers{};  // their latest delivery tags; each is named after its queue
     std::deque<uint64_t> held{};                  // the tags of the tasks that it has not settled
     std::map<uint64_t, Settlement> settlements{};  // by tag
-    std::map<uint64_t, std::string> given_back{};  // the ids of what the broker has requeued, by tag
+    std::map<uint64_t, Message> given_back{};      // what the broker has requeued, by tag
     std::vector<std::string> results{};            // their ids, in the order of their publishes
     size_t last_arrived = 0;                       // the number of that publish
     std::optional<Message> arriving{};
@@ -93,6 +93,7 @@ class Service {
   bool has_dropped_result(const Channel& channel, size_t among_first) const;
   bool was_cut_off(const Channel& channel) const;
   bool is_lost_to_incident(const Item& alert) const;
+  bool is_behind_unfetched_task(const Item& alert) const;
   void judge(const Channel& channel);
   void judge_result(const std::string& id, const Item& result);
   void judge_alert(const std::string& id, const Item& alert);

@@ -32,6 +32,7 @@ class Store final : public ClaimStore {
     bool has_failed_upload = false, has_denied_loan = false, has_failed_read = false, is_lost = false;
     uint64_t stored_ms = UINT64_MAX, fetched_ms = UINT64_MAX;  // the first success of each
     uint64_t failed_read_ms = UINT64_MAX;                      // the first one
+    std::set<uint64_t> fetches_ms;                             // all successes
   };
 
   explicit Store(Clock& clock) : ClaimStore("bucket", proto::KeyRule::any), clock_(clock) {}
@@ -78,6 +79,12 @@ class Store final : public ClaimStore {
       object.state = Object::State::missing;
       history_of(payload).is_lost = true;
     }
+  }
+  // Whether a fetch of this payload has succeeded from `from_ms` on, and before `until_ms`.
+  bool was_fetched(const std::string& payload, uint64_t from_ms, uint64_t until_ms) const {
+    const std::set<uint64_t>& fetches_ms = history_of(payload).fetches_ms;
+    const auto first = fetches_ms.lower_bound(from_ms);
+    return first != fetches_ms.end() && *first < until_ms;
   }
   // Whether the store has withheld this payload for as long as bellhop holds a delivery.
   bool has_outlasted(const std::string& payload, uint64_t hold_ms) const {
@@ -188,6 +195,7 @@ class Store final : public ClaimStore {
                   "the claim of '" + label_of(payload) + "' has the headers of another payload");
     History& history = history_of(payload);
     history.fetched_ms = std::min(history.fetched_ms, clock_.now_ms);
+    history.fetches_ms.insert(clock_.now_ms);
     Buffer bytes(payload.begin(), payload.end());
     if (is_exact && payload.size() > whole_bytes_max)
       return {std::make_shared<MemoryObject>(piece_of(std::move(bytes))), {}, checksum};
