@@ -134,14 +134,29 @@ void JobChecks::on_delivery_over(Job& job, const Message& message, const Broker:
     job.spare_failures.add(manual::counted_deliveries);
 }
 
+// The worker has finished this delivery, but its payload has met a bad store, and the close for a hung
+// delivery has waited for as long as it may.
+bool JobChecks::has_outlasted_timeout(const Job& job, const Message& message,
+                                      const Broker::Peer& peer) const {
+  const auto hang = work_.hangs.find(peer.name);
+  if (hang == work_.hangs.end()) return false;
+  const Deed* const deed = deed_of(job, delivery_of(message, peer));
+  return deed != nullptr && deed->habit.effect == Habit::succeeds &&
+         (hang->second.channel == message.channel || work_.times_out_connections) &&
+         clock_.now_ms >= hang->second.close_due_ms + Closing::republish_wait_ms &&
+         store_.object_of(message.body) != nullptr && has_met_bad_store(name_of(message.body));
+}
+
 // Why bellhop could not settle a finished delivery before its channel ended. Empty: it had the time.
-std::string_view JobChecks::reason_to_take_back(const Broker::Peer& peer, bool is_forced) const {
+std::string_view JobChecks::reason_to_take_back(const Job& job, const Message& message,
+                                                const Broker::Peer& peer, bool is_forced) const {
   const auto closed = work_.closed_ms.find(peer.name);
   if (is_forced) return manual::at_least_once;
   if (broker_.has_alarm()) return manual::second_connection;
   if (static_cast<const Sidecar*>(peer.sidecar)->is_out_of_time()) return manual::drain_steps;
   if (closed != work_.closed_ms.end() && clock_.now_ms >= closed->second + Closing::republish_wait_ms)
     return manual::slow_close;
+  if (has_outlasted_timeout(job, message, peer)) return manual::timeout_close;
   return {};
 }
 
@@ -151,7 +166,7 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
   on_delivery_over(*job, message, peer);
   note_put_back();
   if (!is_forced) job->left_unsettled++;
-  const std::string_view entry = reason_to_take_back(peer, is_forced);
+  const std::string_view entry = reason_to_take_back(*job, message, peer, is_forced);
   const bool is_fresh = message.acquisitions == 0 && message.exchange == "p" && !has(disagrees);
   // A worker that has not heard of the end yet may still act on the delivery, so judge() decides.
   traces_[job].returned.push_back(delivery_of(message, peer, is_fresh, entry));
@@ -202,9 +217,9 @@ void JobChecks::on_given_back(Job& job, const Broker::Peer& peer) {
   // A hop also waits while bellhop backs off for another one, and that one's hold_max counts for both.
   const uint64_t refused_ms = std::max(hop_refused_ms_, sidecar == first_sidecar ? first_hop_refused_ms_ : 0);
   const bool may_hold_hop = !has(by_hop) && clock_.now_ms <= refused_ms + Setting::hold_ms_max;
-  const auto close_due = work_.close_due_ms.find(peer.name);
+  const auto hang = work_.hangs.find(peer.name);
   const bool is_wait_over = work_.closed_ms.contains(peer.name) || sidecar->is_draining() ||
-                            (close_due != work_.close_due_ms.end() && clock_.now_ms >= close_due->second) ||
+                            (hang != work_.hangs.end() && clock_.now_ms >= hang->second.close_due_ms) ||
                             clock_.now_ms >= Clock::start_ms + Setting::hold_ms_max;
   if (may_hold_hop && is_wait_over) {
     job.allow_repeat(manual::held_hops);

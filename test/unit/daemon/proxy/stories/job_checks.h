@@ -67,7 +67,9 @@ class JobChecks {
   bool had_free_retry(const Job& job);
   void note_put_back();
   void on_delivery_over(Job& job, const Message& message, const Broker::Peer& peer);
-  std::string_view reason_to_take_back(const Broker::Peer& peer, bool is_forced) const;
+  bool has_outlasted_timeout(const Job& job, const Message& message, const Broker::Peer& peer) const;
+  std::string_view reason_to_take_back(const Job& job, const Message& message, const Broker::Peer& peer,
+                                       bool is_forced) const;
   void on_given_back(Job& job, const Broker::Peer& peer);
   bool has_met_bad_store(const std::string& name) const;
   bool may_not_wait_for_store(const std::string& name) const;

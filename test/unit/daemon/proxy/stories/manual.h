@@ -71,6 +71,8 @@ inline constexpr std::string_view first_loss =
     "docs/reference/workers.md: When does a crash cost an attempt?";
 inline constexpr std::string_view refused_copy =
     "docs/internals/corner-cases.md: A refused copy outlives its worker";
+inline constexpr std::string_view timeout_close =
+    "docs/internals/corner-cases.md: A timeout does not wait for a slow store";
 inline constexpr std::string_view expired_retry =
     "docs/reference/workers.md: When does a retried message expire?";
 inline constexpr std::string_view store_away = "docs/stores.md: Errors";

@@ -84,8 +84,12 @@ struct Work {
   size_t stops_left = 0;
   int64_t deliveries_max = 0;                 // that a quorum queue has counted for one message
   std::map<std::string, uint64_t> closed_ms;  // by connection: when its worker first closed it or its channel
-  // By connection: from when its worker has given bellhop a reason to close its channel.
-  std::map<std::string, uint64_t> close_due_ms;
+  // By connection: the channel on which its worker hangs, and from when bellhop may close it for that.
+  struct Hang {
+    uint16_t channel;
+    uint64_t close_due_ms;
+  };
+  std::map<std::string, Hang> hangs;
   void (Worker::*stop)() = nullptr;
 };
 
@@ -267,7 +271,8 @@ class Worker {
     }
   }
   void hangs() {
-    work_.close_due_ms.emplace(first_->name, Clock::start_ms + Work::timeout_ms);
+    if (const Message* const held = sidecar.broker.unsettled(first_->name, tag_, channel_))
+      work_.hangs.emplace(first_->name, Work::Hang{channel_, held->delivered_ms + Work::timeout_ms});
     if (work_.times_out_connections) first_->provoked_code = proto::reply::connection_forced;
   }
   void dies() { leave(false); }
