@@ -124,3 +124,17 @@ def test_the_log_tells_of_a_refused_park_that_gets_no_further_try(here):
     here.leg.send(private, "basic.nack", delivery_tag=1)
     here.leg.answer("connection.close", 0)
     here.daemon.wait_log("message not parked, it is lost")
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="until the cancel-ok, a tag is the cancelled consumer's")
+def test_a_claim_for_the_next_consumer_of_the_tag_is_not_parked(here):
+    """RabbitMQ gives no cancel-ok if it reads these three methods together. The close requeues the claim."""
+    here.client.send(1, "basic.cancel", consumer_tag="c", nowait=True)
+    here.client.send(1, "basic.consume", queue="with-acks", consumer_tag="c", nowait=True)
+    here.client.send(1, "channel.close", reply_code=200)
+    here.leg.wait_for("channel.close", 1)
+    here.leg.deliver(1, "c", 1, claim(MISSING))
+    here.leg.send(1, "channel.close-ok")
+    here.client.expect("channel.close-ok", 1)
+    here.client.send(0, "connection.close", reply_code=200)
+    assert here.leg.wait_for(("channel.open", "connection.close")).name == "connection.close"
