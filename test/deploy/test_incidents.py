@@ -366,10 +366,19 @@ def permit_exchange(service):
 
 
 def lock_site_out(service):
-    """The first client at each sidecar meets the refusal."""
-    service.sidecars[service.publisher_side].reconfigure(broker={"connect_timeout": "2s"})
+    """The site's spool takes a new client if the broker is slow to answer, or if the refusal is known already."""
+    site = service.sidecars[service.publisher_side]
+    site.reconfigure(broker={"connect_timeout": "2s"})
     change_password(service)
-    is_refused_beside_old_connections(service)
+    passes(service)
+    with pytest.raises(AmqpError):
+        amqp.connect(service.sidecars[service.worker_side].socket, TIMEOUT_S)
+
+    def has_met_refusal():
+        with contextlib.suppress(amqp.ConnectionClosed):
+            amqp.connect(site.socket, TIMEOUT_S).abort()
+        return "refuse" in service.status(service.publisher_side)["broker"]["lockout"]
+    wait_until(has_met_refusal, TIMEOUT_S, "the refusal of the site's login", 0.5)
 
 
 def lock_site_out_of_a_new_vhost(service):
