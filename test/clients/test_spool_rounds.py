@@ -143,19 +143,24 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
     reader.call("basic.qos", prefetch_count=500)
     reader.call("basic.consume", queue=QUEUE)
     firsts, ids, unmarked, marked = {name: {} for name in publishers}, {}, collections.Counter(), 0
+    changed = []
     while (message := reader.deliver(timeout=60)).headers["publisher"] != "the end":
         if message.delivery_tag % 100 == 0:
             reader.ack(message.delivery_tag, multiple=True)
         name, number, _ = publish_of = tuple(message.headers[key] for key in ("publisher", "number", "life"))
-        assert message.body == body_of(number, publishers[name].sizes[number]), publish_of
+        if message.body != body_of(number, publishers[name].sizes[number]):
+            changed.append((publish_of, len(message.body), message.body[:20], message.properties))
+            continue
         assert ids.setdefault(publish_of, message.properties["message_id"]) == message.properties["message_id"], publish_of
         firsts[name][number] = True
         marked += MARK in message.headers
         unmarked[publish_of] += MARK not in message.headers
     reader.client.close()
     print(f"{message.delivery_tag - 1} deliveries of {len(ids)} publishes, {marked} of them from the spool")
+    lost = [(name, each) for name, numbers in firsts.items() for each in range(ROUNDS * EACH_ROUND) if each not in numbers]
+    # Together these tell whether a changed message has the wrong body or the wrong header.
+    assert not changed and not lost, f"changed: {changed[:20]}, lost: {lost[:20]}"
     for name, numbers in firsts.items():
-        assert len(numbers) == ROUNDS * EACH_ROUND, f"{name}: lost"
         assert not [(at, number) for at, number in enumerate(numbers) if at != number][:5], f"{name}: out of order"
     assert max(unmarked.values()) == (1 if when == "outage" else 0) and marked > 10_000
     assert list((tmp_path / "spool").glob("local-payloads/*")) == []
