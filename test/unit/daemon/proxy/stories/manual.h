@@ -72,7 +72,7 @@ inline constexpr std::string_view first_loss =
 inline constexpr std::string_view refused_copy =
     "docs/internals/corner-cases.md: A refused copy outlives its worker";
 inline constexpr std::string_view timeout_close =
-    "docs/internals/corner-cases.md: A timeout does not wait for a slow store";
+    "docs/internals/corner-cases.md: A timeout waits 5 s for a slow store";
 inline constexpr std::string_view expired_retry =
     "docs/reference/workers.md: When does a retried message expire?";
 inline constexpr std::string_view store_away = "docs/stores.md: Errors";
