@@ -194,15 +194,6 @@ def test_https_to_a_port_without_tls_says_what_to_write(door):
                 work.wait_error("write http:// in --post")
 
 
-@pytest.mark.parametrize("failure", [b"", answer(400)], ids=["closed", "400"])
-def test_a_first_failure_of_a_plain_service_counts_and_only_it_is_followed_by_a_handshake(door, failure):
-    door, service = door(), WebService(failure, answer(204), failure)
-    for _ in range(3):
-        door.direct.publish("", door.queue, b"x")
-    assert post(door, door.queue, service, 3)[0] == ["parked", "done", "parked"]
-    assert (len(service.requests), service.handshakes) == (3, 1)
-
-
 def test_max_failures_counts_failures_but_no_waits(door):
     door = door()
     for number in range(4):

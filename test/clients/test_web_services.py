@@ -128,22 +128,17 @@ def test_a_frameworks_own_refusals_undo_no_order(shop_of, serve, token, kind):
     shop.assert_all_settled()
 
 
-@pytest.mark.parametrize("kind", ["express", "php"])
-@pytest.mark.parametrize("body", [b"order", bytes(7 * MIB)], ids=["small", "large"])
-def test_plain_http_to_a_tls_port_undoes_no_order(shop_of, serve, token, tmp_path, kind, body):
-    """Node closes the connection without an answer, and nginx answers 400."""
-    shop, authority = shop_of({"name": "reserve", "undo": True}, "charge"), Authority(tmp_path)
-    url = serve(kind, authority.issue("service", names=["127.0.0.1"]))[0].url + "/ok"
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="nginx's 400 looks like a verdict on the message")
+def test_plain_http_to_a_tls_port_undoes_no_order(shop_of, serve, token, tmp_path):
+    """A TLS handshake could tell. But it stalls gunicorn's default worker, and a port may take both schemes."""
+    shop = shop_of({"name": "reserve", "undo": True}, "charge")
+    url = serve("php", Authority(tmp_path).issue("service", names=["127.0.0.1"]))[0].url + "/ok"
     shop.start(b"order")
-    shop.settle(shop.receive("reserve"), "next", body)
+    shop.settle(shop.receive("reserve"), "next", b"order")
     with Posting(shop.door, shop.queue("charge"), url, *token) as work:
         wait_until(lambda: work.errors, what="a word of work")
         work.process.terminate()
-        assert work.outcomes() == ["requeued"] and "write https:// in --post" in work.errors
-    with Posting(shop.door, shop.queue("charge"), url.replace("http:", "https:"), *token, "-n", 1,
-                 env={"SSL_CERT_FILE": authority.ca}) as work:
-        assert work.outcomes() == ["done"]
-    shop.assert_all_settled()
+        assert work.outcomes() == ["requeued"]
 
 
 def test_a_huge_body_passes_both_ways_in_flat_memory(shop_of, serve, token, tmp_path):

@@ -76,9 +76,9 @@ class Server:
             self.process.wait()
 
 
-def express(_, identity=None):
-    port, tls = free_port(), [identity.cert, identity.key] if identity else []
-    return [Server(port, ["node", FOLDER / "express.js", port, *tls])]
+def express(_):
+    port = free_port()
+    return [Server(port, ["node", FOLDER / "express.js", port])]
 
 
 def flask(_):

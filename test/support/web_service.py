@@ -31,7 +31,7 @@ class WebService:
     def __init__(self, *answers, tls=None):
         """`tls` is an ssl.SSLContext."""
         self.answers, self.tls, self.requests = list(answers), tls, []
-        self.port, self.handshakes = free_port(), 0  # those of TLS that a plain service has refused
+        self.port = free_port()
         self.url = f"{'https' if tls else 'http'}://127.0.0.1:{self.port}/jobs"
 
     @contextlib.contextmanager
@@ -52,9 +52,6 @@ class WebService:
             if self.tls:
                 connection = stack.enter_context(self.tls.wrap_socket(connection, server_side=True))
             stream = stack.enter_context(connection.makefile("rb"))
-            if stream.peek(1).startswith(b"\x16"):
-                self.handshakes += 1
-                return
             first = stream.readline().decode().strip()
             if not first:  # work only wanted to know whether it can connect
                 return

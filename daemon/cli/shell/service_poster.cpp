@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <iostream>
-#include <utility>
 
 #include "config/units.h"
 #include "daemon/base/backoff.h"
@@ -115,8 +114,6 @@ ServicePoster::Attempt ServicePoster::send(const Job& job, bool is_repeat) {
     const uint64_t wait_ms = std::min({lease_due_ms, time_left_ms(began, options_.timeout_ms),
                                        time_left_ms(job.received_at, job.step_timeout_ms)});
     if (auto answer = request.pump(shared_.signals.fds(index_), static_cast<int>(wait_ms))) {
-      if (has_wrong_scheme(job, *answer, request.port()))
-        return {{{VerdictKind::put_back, "the port speaks TLS; write https:// in --post"}}, true};
       answer->body_start = without_secrets(std::move(answer->body_start), secrets.value());
       return judge(job, *answer, headers);
     }
@@ -128,14 +125,7 @@ ServicePoster::Attempt ServicePoster::judge(const Job& job, const ServiceAnswer&
   size_t head_bytes = 0;
   for (const auto& [name, value] : request) head_bytes += name.size() + value.size();
   WorkVerdict verdict = judge_answer(answer, head_bytes);
-  if (answer.end == ServiceAnswer::End::not_connected) {
-    shared_.service.is_reachable = false;
-    shared_.service.has_answered = false;  // the service may come back with TLS
-  }
-  // These wait anyway, so they need no handshake.
-  if ((answer.end == ServiceAnswer::End::unread || answer.end == ServiceAnswer::End::not_http) &&
-      may_be_tls())
-    verdict.why += "; if this port has TLS, write https:// in --post";
+  if (answer.end == ServiceAnswer::End::not_connected) shared_.service.is_reachable = false;
   if (verdict.kind == VerdictKind::put_back) return {{verdict}, true, answer.retry_after_s};
   if (verdict.kind == VerdictKind::give_up) return {{verdict}};
   if (verdict.kind != VerdictKind::done)
@@ -143,31 +133,6 @@ ServicePoster::Attempt ServicePoster::judge(const Job& job, const ServiceAnswer&
   warn_of_ignored_body(job, answer);
   const bool has_result = job.result_fd >= 0 && answer.is_result();
   return {{verdict, has_result, headers_for_next_step(answer.headers, has_result)}};
-}
-
-bool ServicePoster::has_wrong_scheme(const Job& job, const ServiceAnswer& answer, long port) {
-  if (answer.status != 0 && answer.status != 400) shared_.service.has_answered = true;
-  if (!may_be_tls() || (answer.status != 400 && answer.end != ServiceAnswer::End::lost)) {
-    has_seen_certificate_ = false;
-    return false;
-  }
-  // The previous handshake counts too, because a TLS service may stop between a request and its handshake.
-  const bool had_seen = std::exchange(has_seen_certificate_, shows_certificate(job, port));
-  return had_seen || has_seen_certificate_;
-}
-
-// Keeps the lease.
-bool ServicePoster::shows_certificate(const Job& job, long port) {
-  ServiceRequest handshake(*curl_, "https" + options_.post_url.substr(options_.post_url.find(':')), nullptr);
-  handshake.start_handshake(port);
-  while (stops() == 0 && job.lease.keep() == KeptLease::State::held) {
-    const uint64_t step_left_ms = time_left_ms(job.received_at, job.step_timeout_ms);
-    if (step_left_ms == 0) break;
-    const uint64_t wait_ms = std::min(step_left_ms, static_cast<uint64_t>(job.lease.due_in_ms()));
-    if (const auto answer = handshake.pump(shared_.signals.fds(index_), static_cast<int>(wait_ms)))
-      return answer->end == ServiceAnswer::End::whole;
-  }
-  return false;
 }
 
 // Also keeps the lease.

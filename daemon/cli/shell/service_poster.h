@@ -9,8 +9,6 @@
 //    also during a repeated request, which has had less time than the step allows.
 // 4. A stop lets a request finish, but ends a pause. A failure after it is put back, since the same stop may
 //    have reached the service.
-// 5. A TLS port closes a plain request's connection, or answers 400. Until the service has answered anything
-//    else, a TLS handshake follows such a failure. If the port shows a certificate, the message waits.
 //
 // One thread: the worker's.
 #pragma once
@@ -70,9 +68,6 @@ class ServicePoster {
   std::optional<ServiceAnswer> try_connection();
   Attempt send(const Job& job, bool is_repeat);
   Attempt judge(const Job& job, const ServiceAnswer& answer, const HttpHeaders& request);
-  bool has_wrong_scheme(const Job& job, const ServiceAnswer& answer, long port);
-  bool shows_certificate(const Job& job, long port);
-  bool may_be_tls() const { return authorities_ == nullptr && !shared_.service.has_answered; }
   std::optional<WorkVerdict> reason_to_abandon(const Job& job, Clock::time_point began);
   std::optional<std::string> pause(const Job& job, uint64_t pause_ms);
   void warn_of_ignored_body(const Job& job, const ServiceAnswer& answer);
@@ -85,7 +80,6 @@ class ServicePoster {
   const uint64_t first_extension_ms_;  // of a lease, after its receive
   const CurlLibrary* curl_ = nullptr;
   std::unique_ptr<Authorities> authorities_;  // null for http://
-  bool has_seen_certificate_ = false;         // after this worker's latest request
   std::minstd_rand jitter_;
 };
 

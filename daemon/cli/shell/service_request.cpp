@@ -55,14 +55,6 @@ void ServiceRequest::start_connecting() {
   curl_.multi_add_handle(multi_, easy_);
 }
 
-void ServiceRequest::start_handshake(long port) {
-  is_handshake_ = true;
-  set(CURLOPT_PORT, port);
-  // Trusting nobody ends the handshake at the certificate, before the service can demand one of ours.
-  for (const CURLoption each : {CURLOPT_CAINFO, CURLOPT_CAPATH}) set(each, static_cast<const char*>(nullptr));
-  start_connecting();
-}
-
 void ServiceRequest::start_posting(const std::vector<proto::HttpHeader>& headers, int payload_fd,
                                    int result_fd, uint64_t result_bytes_max) {
   payload_fd_ = payload_fd;
@@ -108,12 +100,6 @@ bool ServiceRequest::is_connected() const {
   long request_bytes = 0;
   curl_.easy_getinfo(easy_, CURLINFO_REQUEST_SIZE, &request_bytes);
   return request_bytes != 0;
-}
-
-long ServiceRequest::port() const {
-  long port = 0;
-  curl_.easy_getinfo(easy_, CURLINFO_PRIMARY_PORT, &port);
-  return port;
 }
 
 size_t ServiceRequest::read_payload(char* into, size_t, size_t bytes_max, void* self) {
@@ -202,7 +188,6 @@ ServiceAnswer::End ServiceRequest::end_of(CURLcode code) const {
   if (code == CURLE_URL_MALFORMAT || code == CURLE_FAILED_INIT) return End::local_failure;
   if (has_head_) return code == CURLE_OK || has_whole_body() ? End::whole : End::lost;
   if (code == CURLE_OK && payload_fd_ < 0) return End::whole;
-  if (code == CURLE_PEER_FAILED_VERIFICATION && is_handshake_) return End::whole;
   if (!is_connected()) return End::not_connected;
   if (code == CURLE_UNSUPPORTED_PROTOCOL || code == CURLE_WEIRD_SERVER_REPLY) return End::not_http;
   return head_bytes_ == 0 && is_unread() ? End::unread : End::lost;

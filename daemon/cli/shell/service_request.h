@@ -25,12 +25,9 @@ class ServiceRequest {
   ServiceRequest(const ServiceRequest&) = delete;
   ServiceRequest& operator=(const ServiceRequest&) = delete;
 
-  // Call one of these three, once.
+  // Call one of these two, once.
   // Only connects. A success ends as `whole`, with the status 0.
   void start_connecting();
-  // Only begins a TLS handshake on `port`, and ends as `whole` if a certificate comes, whoever has signed it.
-  // Precondition: the URL begins with https://, and there are no `authorities`.
-  void start_handshake(long port);
   // Sends the whole file `payload_fd`. If the answer is a result, its body goes to `result_fd`, unless that
   // is negative.
   void start_posting(const std::vector<proto::HttpHeader>& headers, int payload_fd, int result_fd,
@@ -39,7 +36,6 @@ class ServiceRequest {
   // Waits for the service, for `wake_fds` or for `ms`, and moves bytes. Nothing: the request is under way.
   std::optional<ServiceAnswer> pump(std::array<int, 2> wake_fds, int ms);
   bool is_connected() const;
-  long port() const;  // that was connected to
 
  private:
   static size_t read_payload(char* into, size_t, size_t bytes_max, void* self);
@@ -59,7 +55,6 @@ class ServiceRequest {
   curl_slist* headers_ = nullptr;
   int payload_fd_ = -1, result_fd_ = -1;
   uint64_t payload_bytes_ = 0, sent_bytes_ = 0, result_bytes_max_ = 0, head_bytes_ = 0;
-  bool is_handshake_ = false;
   bool has_head_ = false;                      // of the final answer
   int unacknowledged_bytes_ = 0;               // by the service's kernel, when the socket was closed
   std::optional<ServiceAnswer::End> own_end_;  // why a callback has ended the request

@@ -34,8 +34,6 @@ class WaitNotice {
 
 struct ServiceState {
   std::atomic<bool> is_reachable = false, has_warned_of_body = false;
-  // Since the last failed connection, an answer has come that a TLS port does not give to plain HTTP.
-  std::atomic<bool> has_answered = false;
   WaitNotice notice;  // of the wait for a connection
 };
 

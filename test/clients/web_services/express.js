@@ -1,8 +1,5 @@
-// A step for `bellhop work --post`, with Express: express.js PORT [CERT KEY].
-// test_web_services.py says what the paths do.
+// A step for `bellhop work --post`, with Express: express.js PORT. test_web_services.py says what the paths do.
 const express = require('express');
-const { readFileSync } = require('node:fs');
-const https = require('node:https');
 const { setTimeout: sleep } = require('node:timers/promises');
 
 const app = express();
@@ -17,7 +14,5 @@ app.post('/upper', async (req, res) => {
   res.set({ 'Bellhop-Result': 'true', 'Amqp-Headers': '{"by":"express"}' }).send(req.body.toString().toUpperCase());
 });
 
-const [port, cert, key] = process.argv.slice(2);
-const service = cert ? https.createServer({ cert: readFileSync(cert), key: readFileSync(key) }, app) : app;
-const server = service.listen(port, '127.0.0.1');
+const server = app.listen(process.argv[2], '127.0.0.1');
 process.on('SIGTERM', () => server.close());
