@@ -42,7 +42,7 @@ BLOCKS = {
         "connection. An idle bellhop takes {memory ours: 1 idle} MiB of memory.\n"
         "- Through a quorum queue, messages of 1 MiB go at {E1 compared: 1 MiB, bellhop / direct} a direct connection. "
         "On a cluster of three nodes, they go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection. "
-        "Through a classic queue, they go no faster than directly.\n"
+        "Through a classic queue, they go at about the direct rate.\n"
         "- While 8 MiB bodies flow through that cluster, another service's small publishes take "
         "{N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
