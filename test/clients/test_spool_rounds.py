@@ -20,14 +20,13 @@ from support.rabbitmq import free_port, wait_until
 from support.spool import MARK
 
 ROUNDS, EACH_ROUND, WINDOW = 20, 625, 100
-QUEUE = "numbered"
 
 
 class Publisher:
     """Feeds a program of numbered/. After bellhop's death it starts the program again, and repeats what has no confirm."""
 
-    def __init__(self, name, command, dice):
-        self.name, self.command, self.life = name, command, 0
+    def __init__(self, name, command, queue, dice):
+        self.name, self.command, self.queue, self.life = name, command, queue, 0
         self.sizes = [dice.randrange(300 * KIB + 1) if dice.random() < 0.02 else dice.choice([0, 1, 100, 2000])
                       for _ in range(ROUNDS * EACH_ROUND)]
         self.confirmed, self.nacked, self.allowed = set(), [], 0
@@ -37,7 +36,7 @@ class Publisher:
         self.life += 1
         self.unsent = collections.deque(number for number in range(len(self.sizes)) if number not in self.confirmed)
         self.under_way, self.is_ready = 0, False
-        self.process = subprocess.Popen([*self.command, QUEUE, self.name, str(self.life)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        self.process = subprocess.Popen([*self.command, self.queue, self.name, str(self.life)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env={**os.environ, "NODE_PATH": str(NODE_MODULES)})
         self.listener = threading.Thread(target=self.listen, daemon=True)
         self.listener.start()
@@ -81,14 +80,15 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
     seed = os.environ.get("BELLHOP_TEST_SEED") or str(time.time_ns())
     print("BELLHOP_TEST_SEED =", seed)
     dice = random.Random(seed)
+    queue = f"numbered.{when}"  # the cases share their broker, and each leaves its last deliveries in the queue
     daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "spool": {"path": str(tmp_path / "spool"), "when": when},
                       "listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}", "users": {"guest": "guest"}}],
                       "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]})
     with amqp.connect(own_rabbit.address) as direct:
-        direct.channel().declare(QUEUE, durable=True, arguments={"x-queue-type": "quorum"})
+        direct.channel().declare(queue, durable=True, arguments={"x-queue-type": "quorum"})
     own_rabbit.restart()  # so that the queue is in the broker's files
     commands = {"amqplib": ["node", HERE / "numbered/publisher.js", daemon.socket], "bunny": ["ruby", HERE / "numbered/publisher.rb", daemon.tcp]}
-    publishers = {f"{library} {n}": Publisher(f"{library} {n}", command, dice) for library, command in commands.items() for n in (1, 2)}
+    publishers = {f"{library} {n}": Publisher(f"{library} {n}", command, queue, dice) for library, command in commands.items() for n in (1, 2)}
     everybody = publishers.values()
 
     def wait_for(confirms):
@@ -139,9 +139,9 @@ def test_nothing_that_was_confirmed_is_lost_or_out_of_order(bellhop, own_rabbit,
     wait_until(forwarded, 120)
 
     reader = publisher(daemon).channel
-    reader.publish("", QUEUE, b"", headers={"publisher": "the end"})
+    reader.publish("", queue, b"", headers={"publisher": "the end"})
     reader.call("basic.qos", prefetch_count=500)
-    reader.call("basic.consume", queue=QUEUE)
+    reader.call("basic.consume", queue=queue)
     firsts, ids, unmarked, marked = {name: {} for name in publishers}, {}, collections.Counter(), 0
     changed = []
     while (message := reader.deliver(timeout=60)).headers["publisher"] != "the end":
