@@ -7,6 +7,7 @@ import pytest
 
 from common import DURABLE, LARGE, QUIET_S, at, chosen_seed, send, take
 from support import slips
+from support.amqp import TIME_FACTOR
 from support.amqp10 import message
 from support.claims import MISSING, claim
 from support.rabbitmq import wait_until
@@ -87,6 +88,40 @@ def test_a_drain_is_answered_while_a_claim_is_held(site, begin, bellhop, kind, s
         wait_until(lambda: got.extend(receiver.drain(dice.choice([1, 2, 5]))) or len(got) == len(expected))
         assert [each.body for each in got] == expected
         assert all(each.header.first_acquirer for each in got)
+
+
+class UnansweredPause(Exception):
+    pass
+
+
+def pause(receiver):
+    """As RabbitMQ's Java client does it. The echo tells the client that no delivery is on its way any more."""
+    flows = receiver.flows
+    receiver.limit = receiver.delivery_count
+    receiver.credit(0, echo=True)
+    receiver.session.connection.listen(2 * TIME_FACTOR)
+    if receiver.flows == flows:
+        raise UnansweredPause
+
+
+@pytest.mark.xfail(strict=True, raises=UnansweredPause, reason="an echo waits behind the link's held deliveries")
+@pytest.mark.parametrize("when", ["during the outage", "after a drain and the outage"])
+def test_a_pause_does_not_wait_for_a_held_claim(site, begin, bellhop, when):
+    queue, daemon = site.queue(), bellhop()
+    session = begin(daemon)
+    send(session, at(queue), message(LARGE), message(b"behind"))
+    with store_away(daemon):
+        receiver = session.receiver(at(queue), credit=5)
+        daemon.wait_log("delivery held")
+        if when == "during the outage":
+            pause(receiver)
+        else:
+            assert receiver.drain() == []
+    if when != "during the outage":
+        pause(receiver)
+    session.connection.listen(QUIET_S)  # the strict peer refuses a delivery without credit
+    receiver.credit(2)
+    assert [receiver.receive().body for _ in range(2)] == [LARGE, b"behind"]
 
 
 def test_a_stop_gives_a_held_claim_back(site, begin, bellhop):

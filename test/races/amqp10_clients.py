@@ -23,7 +23,7 @@ class Worker(Receiver):
         self.word, self.habit = word, habit
         self.held, self.working = [], []  # deliveries; those that wait for their results, each with that transfer
         self.latest = {}  # the number of the newest message, by its sender
-        self.is_pausing = self.is_polling = self.is_stopping = False
+        self.is_pausing = self.is_polling = self.is_stopping = self.has_drained_after_store_fault = False
         self.fresh_count = None  # the delivery count when it last went from no credit to some
         super().__init__(session, address, settled=word == "feed", wait=False)
 

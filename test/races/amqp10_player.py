@@ -8,13 +8,17 @@ from amqp10_generator import READ_QUEUES
 from amqp10_ledger import Letter
 from fault_steps import GAUGES, open_files
 from generator import CHANNELS, CONNECTIONS
-from player import body_of, require
+from player import Fault, body_of, require
 from support import amqp10
 
 OWN_SLOT = CONNECTIONS * CHANNELS  # its connection is not one of the program's
 NUMBERS_PER_STEP = 1000
 STOP_PAUSE_MS = 80  # a detach that comes within 50 ms makes any release free
 STREAM_PAUSE_MS, STREAM_LENGTH_MAX = 10, 100
+
+
+class KnownFault(Exception):
+    """README.md names it. Such a program is counted instead of failing."""
 
 
 class ClientsPlayer(Clients):
@@ -111,6 +115,7 @@ class ClientsPlayer(Clients):
                 self.do_sigterm(slot)
             self.wait_on(link.session, lambda: link.is_drained, "a drain")
             link.is_polling = link.is_draining = False
+            link.has_drained_after_store_fault |= self.ledger.has_store_failed
 
     def do_suspend(self, _, name):
         if link := self.workers.get(name):
@@ -118,7 +123,12 @@ class ClientsPlayer(Clients):
             if self.program["quorum"] and link.word != "results" and link.fresh_count is not None:
                 self.wait_on(link.session, lambda: link.flows or self.is_draining, "the queue's first flow")
             link.take_credit_back()
-            self.wait_on(link.session, lambda: not link.is_pausing, "a pause")
+            try:
+                self.wait_on(link.session, lambda: not link.is_pausing, "a pause")
+            except Fault as fault:
+                if fault.kind == "unanswered" and link.has_drained_after_store_fault:
+                    raise KnownFault("a pause behind a delivery that a drain has left waiting") from fault
+                raise
 
     def do_settle(self, _, name, which):
         if link := self.workers.get(name):

@@ -2,7 +2,7 @@
 
 from amqp10_arena import ClientsArena
 from amqp10_generator import generate
-from amqp10_player import ClientsPlayer
+from amqp10_player import ClientsPlayer, KnownFault
 from player import Fault, require
 from support import amqp, amqp10
 from trials import Failure, Trials
@@ -28,6 +28,10 @@ class ClientTrials(Trials):
             differences = {key: (direct[key], through[key]) for key in direct.keys() & through.keys()
                            if direct[key] != through[key]}
             require(not differences, "differs from direct", differences)
+        except KnownFault as known:
+            arena.known_faults[str(known)] += 1
+            arena.reset()
+            arena.purge()
         except (Fault, amqp.AmqpError, amqp10.Ended, amqp10.Violation, OSError) as error:
             history = "".join(" ".join(map(str, line)) + "\n" for line in player.trace) + arena.history()
             arena.reset()
