@@ -3,6 +3,7 @@
 import contextlib
 import os
 import random
+import warnings
 
 import pytest
 
@@ -31,6 +32,9 @@ def test_random_amqp10_clients_fare_as_directly(rabbit):
             failure = next(failures, None)
         if failure:
             pytest.fail(report(trials.shrink(failure, 240)), pytrace=False)
+        if known := dict(trials.known_faults()):
+            assert count or seed, f"a fixed seed has met a known fault, which ended its checks: {known}"
+            warnings.warn(f"programs that a known fault has ended before their checks: {known}", stacklevel=1)
         assert seed or {"a retry", "a poll during a stop", "a publisher during a stop"} <= set(trials.reached())
 
 
