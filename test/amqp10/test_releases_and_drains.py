@@ -100,6 +100,7 @@ def pause(receiver):
     receiver.limit = receiver.delivery_count
     receiver.credit(0, echo=True)
     receiver.session.connection.listen(2 * TIME_FACTOR)
+    assert not (receiver.ended or receiver.session.ended or receiver.session.connection.ended)
     if receiver.flows == flows:
         raise UnansweredPause
 

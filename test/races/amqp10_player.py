@@ -126,7 +126,9 @@ class ClientsPlayer(Clients):
             try:
                 self.wait_on(link.session, lambda: not link.is_pausing, "a pause")
             except Fault as fault:
-                if fault.kind == "unanswered" and link.has_drained_after_store_fault:
+                can_be_waiting = any(each.word == link.word and each.transfers and not (each.is_held or each.endings)
+                                     for each in self.ledger.letters.values())
+                if fault.kind == "unanswered" and link.has_drained_after_store_fault and can_be_waiting:
                     raise KnownFault("a pause behind a delivery that a drain has left waiting") from fault
                 raise
 
