@@ -180,6 +180,7 @@ std::shared_ptr<Control> Daemon::make_control(const Snapshot& of) const {
       spool->broker_memory().note_own_login(vhost, greeting);
     };
   if (of.config->broker.can_log_in()) shared_.meter->expect_login();
+  shared_.control.give_way_to(of.config);
   return std::make_shared<Control>(of.config, of.tls, tells(shared_.meter), shared_.control.vhosts(),
                                    std::move(opened));
 }

@@ -108,6 +108,11 @@ void Control::check_login() {
   hurry();
 }
 
+void Control::give_way_to(const std::shared_ptr<const config::Config>& next) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  next_config_ = next;
+}
+
 std::vector<std::string> Control::vhosts() {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<std::string> used;
@@ -219,9 +224,7 @@ bool Control::declare_in(const std::string& vhost, std::optional<uint64_t> reque
     if (thread_.is_stopped()) return false;
     if (!outcome) {
       if (!login.was_answered) saw(BrokerSeen::away);
-      tell_trouble(trouble_not_declared, url.shown + ": " + subject_of_reason(outcome.error()),
-                   "pipelines not declared yet, bellhop retries",
-                   {{"broker", url.shown}, {"vhost", vhost}, {"reason", outcome.error()}});
+      say_not_declared(url, vhost, outcome.error());
       continue;
     }
     if (kept_ == nullptr) kept_ = std::move(login.connection);
@@ -243,6 +246,16 @@ bool Control::declare_in(const std::string& vhost, std::optional<uint64_t> reque
   vhosts_.erase(vhost);
   declarer_.forget(vhost);
   return true;
+}
+
+// The mutex is held while it logs, so that no warning follows give_way_to().
+void Control::say_not_declared(const config::BrokerUrl& url, const std::string& vhost,
+                               const std::string& reason) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!next_config_.expired()) return;
+  tell_trouble(trouble_not_declared, url.shown + ": " + subject_of_reason(reason),
+               "pipelines not declared yet, bellhop retries",
+               {{"broker", url.shown}, {"vhost", vhost}, {"reason", reason}});
 }
 
 // The first broker that lets bellhop in ends it. True: one has answered, or bellhop ends.

@@ -66,6 +66,9 @@ class Control {
   std::vector<RefusedDeclaration> refusals() const { return declarer_.refusals(); }
   // Each virtual host that has refused a declaration is declared again.
   void repeat_refused();
+  // A reload begins to declare `next`. While `next` exists, this Control logs no failed declarations, because
+  // they could follow its successor's success.
+  void give_way_to(const std::shared_ptr<const config::Config>& next);
 
   // How long a client or a reload waits for declarations.
   static constexpr std::chrono::milliseconds wait_max{5000};
@@ -94,6 +97,7 @@ class Control {
   void run();
   bool round(bool is_login_wanted);
   bool declare_in(const std::string& vhost, std::optional<uint64_t> request);
+  void say_not_declared(const config::BrokerUrl& url, const std::string& vhost, const std::string& reason);
   bool try_login();
   Login log_in(const config::BrokerUrl& url, const std::string& vhost);
   void say_not_let_in(const config::BrokerUrl& url, const BrokerClient* refused, const std::string& reason);
@@ -114,6 +118,7 @@ class Control {
   bool has_tried_ = true;  // the first round is over, or there is no thread
   bool is_login_wanted_ = false;
   std::map<std::string, Vhost> vhosts_;
+  std::weak_ptr<const config::Config> next_config_;
 
   // Its thread's.
   Declarer declarer_;

@@ -51,6 +51,10 @@ class CurrentControl {
     const std::lock_guard lock(mutex_);
     if (control_ != nullptr) control_->repeat_refused();
   }
+  void give_way_to(const std::shared_ptr<const config::Config>& next) const {
+    const std::lock_guard lock(mutex_);
+    if (control_ != nullptr) control_->give_way_to(next);
+  }
 
  private:
   mutable std::mutex mutex_;

@@ -1,8 +1,13 @@
 #include "daemon/broker/control.h"
 
+#include <spdlog/sinks/ostream_sink.h>
+#include <spdlog/spdlog.h>
+
 #include <atomic>
 #include <chrono>
+#include <sstream>
 
+#include "daemon/log/trouble.h"
 #include "daemon/wire/tls_context.h"
 #include "test/support/catch.h"
 #include "test/support/sockets.h"
@@ -30,6 +35,17 @@ int wait_for_connection(const test::TcpPort& port) {
   REQUIRE(::poll(&waiting, 1, 10'000) == 1);
   return ::accept(port.fd, nullptr, nullptr);
 }
+
+// Takes the log while it exists. Read `text` only while no other thread logs.
+struct TakenLog {
+  TakenLog() {
+    spdlog::set_default_logger(
+        std::make_shared<spdlog::logger>("taken", std::make_shared<spdlog::sinks::ostream_sink_mt>(text)));
+  }
+  ~TakenLog() { spdlog::set_default_logger(before); }
+  std::ostringstream text;
+  std::shared_ptr<spdlog::logger> before = spdlog::default_logger();
+};
 
 }  // namespace
 
@@ -139,4 +155,22 @@ TEST_CASE("a broker that hangs up is tried again", "[control]") {
   ::close(wait_for_connection(port));
   ::close(wait_for_connection(port));
   control.stop();
+}
+
+TEST_CASE("failed declarations are not logged while a reload declares the next configuration", "[control]") {
+  const bool is_reload_given_up = GENERATE(false, true);
+  test::TcpPort port(true);
+  troubles().sum_up_all(TroubleBook::Clock::now());
+  TakenLog log;
+  Control control(config_for(port.number), nullptr);
+  const int first = wait_for_connection(port);
+  auto next = config_for(1);
+  control.give_way_to(next);
+  if (is_reload_given_up) next.reset();
+  ::close(first);
+  const int second = wait_for_connection(port);
+  control.stop();
+  ::close(second);
+  troubles().sum_up_all(TroubleBook::Clock::now());
+  REQUIRE((log.text.str().find("pipelines not declared") != std::string::npos) == is_reload_given_up);
 }
