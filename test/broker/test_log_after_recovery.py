@@ -1,6 +1,7 @@
 """After a recovery, the log's last word about a trouble is that it is over."""
 
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -28,3 +29,25 @@ def test_no_warning_about_declarations_follows_their_success(remedy, bellhop, ra
     wait_until(lambda: daemon.process.stderr.closed, what="the whole log")
     assert max(map(int, re.findall(r"declarations again.* times=(\d+)", daemon.log))) > 1
     assert "not declared" not in daemon.log[recovery.end():]
+
+
+def test_a_failure_of_the_old_broker_during_a_reload_is_not_logged(bellhop, rabbit, name):
+    with Proxy(rabbit.upstream) as old, Proxy(rabbit.upstream) as new, ThreadPoolExecutor() as pool:
+        old.stall()
+        new.stall()
+        daemon = bellhop({"broker": {"url": old.url, "username": "guest", "password": "guest", "connect_timeout": "1m"},
+                          "limits": {"handshake_timeout": "2m"},
+                          "pipelines": {name("shop"): {"declare": True, "steps": ["pick"]}}})
+        wait_until(lambda: old.is_holding("up"), what="a login at the old broker")
+        reload = pool.submit(daemon.reconfigure, broker={"url": new.url})
+        wait_until(lambda: new.is_holding("up"), what="a login at the new broker")
+        attempts = old.accepted
+        old.cut()
+        wait_until(lambda: old.accepted > attempts or reload.done(), what="the next attempt at the old broker")
+        new.resume()
+        reload.result()
+        daemon.wait_log("pipelines declared")
+        daemon.sigterm()
+        assert daemon.wait() == 0
+    wait_until(lambda: daemon.process.stderr.closed, what="the whole log")
+    assert "not declared" not in daemon.log
