@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(bellhop VERSION 0.14.0 LANGUAGES C CXX)
+project(bellhop VERSION 0.15.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_C_STANDARD_REQUIRED ON)

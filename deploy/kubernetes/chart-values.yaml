@@ -9,7 +9,7 @@ podSecurityContext: { fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch } # le
 terminationGracePeriodSeconds: 55 # the service's own time, and 25 s
 extraInitContainers:
   - name: bellhop
-    image: bellhop:0.14.0
+    image: bellhop:0.15.0
     args: [run, --config, /etc/bellhop/bellhop.yaml]
     restartPolicy: Always
     startupProbe:

@@ -2,6 +2,6 @@ apiVersion: v2
 name: bellhop
 description: Adds bellhop, a sidecar for RabbitMQ, to the pods of your own chart
 type: library
-version: 0.14.0
-appVersion: 0.14.0
+version: 0.15.0
+appVersion: 0.15.0
 keywords: [rabbitmq, amqp, sidecar, claim-check]

@@ -20,7 +20,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
       initContainers:
         - name: bellhop # first in the list: later init containers can publish too
-          image: bellhop:0.14.0
+          image: bellhop:0.15.0
           args: [run, --config, /etc/bellhop/bellhop.yaml]
           restartPolicy: Always
           # The service starts when bellhop accepts connections, whether a broker is there or not: so a broker's outage blocks

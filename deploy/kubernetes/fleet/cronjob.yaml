@@ -29,7 +29,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: fleet
-              image: bellhop:0.14.0
+              image: bellhop:0.15.0
               args: [fleet, --config, /etc/bellhop/bellhop.yaml, --exchange, orders]
               env:
                 - name: BELLHOP_MANAGEMENT

@@ -17,7 +17,7 @@ spec:
   reinvocationPolicy: Never
   variables:
     - name: image # set yours here
-      expression: '"bellhop:0.14.0"'
+      expression: '"bellhop:0.15.0"'
     # An empty annotation, as charts write for a value that is not set, counts as none.
     - name: config
       expression: object.metadata.?annotations[?"bellhop/config"].orValue("")
