@@ -34,6 +34,9 @@ if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT BELLHOP_SANITIZE)  # Release, RelWithDeb
   if(NOT BELLHOP_ALREADY_FORTIFIED)
     target_compile_definitions(bellhop_options INTERFACE _FORTIFY_SOURCE=2)
   endif()
+else()
+  # The standard library checks indexes, spans and optionals. The address sanitizer sees no overrun within a read buffer.
+  target_compile_definitions(bellhop_options INTERFACE _GLIBCXX_ASSERTIONS)
 endif()
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
