@@ -10,7 +10,7 @@ list(REMOVE_ITEM sources_of_daemon ${sources_of_stories})
 function(bellhop_compile_as_test target library)
   target_link_libraries(${target} PRIVATE ${library} bellhop_catch OpenSSL::SSL nlohmann_json::nlohmann_json)
   # The tests take far longer to compile than to run, so not even the preset release optimises them.
-  target_compile_options(${target} PRIVATE -O0)
+  target_compile_options(${target} PRIVATE -O0 -U_FORTIFY_SOURCE)
 endfunction()
 
 # Both programs of the daemon link its tests' helpers.
