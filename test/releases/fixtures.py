@@ -17,7 +17,7 @@ from support.amqp.frames import decode_header
 
 HERE = pathlib.Path(__file__).resolve().parent
 # The files of a fixture are kept or deleted together.
-FILES = {"stored": ["recorded.json", "stored.tar.gz"], "spools": ["spools.tar.gz"],
+FILES = {"stored": ["recorded.json", "stored.tar.gz"], "spools": ["spools.tar.gz"], "guests": ["guests.tar.gz"],
          **{kind: [f"{kind}.json", f"{kind}.tar.gz"] for kind in ("rules", "amqp10", "fleet", "saved")},
          **{kind: [f"{kind}.json"] for kind in ("hashes", "topology", "property")}}
 # A UUID; a checksum, a store's id or a Unix time; a time as text; and the digits of its fraction.
@@ -88,6 +88,7 @@ def outline_database(path):
     with contextlib.closing(sqlite3.connect(path)) as database:
         yield f"version {database.execute('PRAGMA user_version').fetchone()}"
         yield from (name for name, in database.execute("SELECT name FROM fact"))
+        yield from (f"lane {name!r}" for name, in database.execute("SELECT DISTINCT vhost FROM log"))
         for kind, name, statement in database.execute("SELECT type, name, sql FROM sqlite_master").fetchall():
             yield " ".join(str(statement).split())
             for row in database.execute(f"SELECT * FROM {name}") if kind == "table" else ():

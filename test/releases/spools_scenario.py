@@ -24,13 +24,13 @@ WAITING = {PLAIN: [b"before a payload", packing.orders(2000, seed=1), b"behind i
 
 
 @contextlib.contextmanager
-def empty_vhost(node):
-    node.add_vhost(VHOST)
+def empty_vhost(node, vhost=VHOST):
+    node.add_vhost(vhost)
     try:
-        node.set_permissions("guest", vhost=VHOST)
+        node.set_permissions("guest", vhost=vhost)
         yield
     finally:
-        node.delete_vhost(VHOST)
+        node.delete_vhost(vhost)
 
 
 def config(folder, url, key, version):
