@@ -29,7 +29,7 @@ struct WaitingPublish {
 
 class Backlog {
  public:
-  // `parent` is null, except for an upload queue.
+  // `parent` is null, except for an upload queue or the guests' lane.
   Backlog(std::string its_vhost, Backlog* parent)
       : vhost(std::move(its_vhost)), counts(parent != nullptr ? &parent->counts : nullptr) {}
   virtual ~Backlog() = default;
@@ -53,6 +53,9 @@ class Backlog {
   virtual bool set_aside_older(uint64_t age_ms_max) = 0;
   // The spool's time (disk/spool_clock.h).
   virtual uint64_t now_ms() const = 0;
+
+  // It is the guests' lane (proxy/offline/standby_publishes.h).
+  virtual bool is_for_guests() const { return false; }
 
   void note_obstacle(std::string reason) { counts.note_obstacle(std::move(reason), now_ms()); }
 

@@ -15,7 +15,7 @@ std::vector<std::string> own_connections_of(const config::Config& config) {
   if (!config.broker.can_log_in()) return {};
   std::vector<std::string> uses{"login and declarations", "queue counts"};
   if (config.tracks_runs()) uses.insert(uses.end(), {"run events", "the status page's runs"});
-  if (config.spool) uses.emplace_back("the spool");
+  if (config.spool) uses.insert(uses.end(), {"the spooling routes", "spooled publishes without confirms"});
   return uses;
 }
 

@@ -7,7 +7,9 @@
 //    open if bellhop declares pipelines.
 // 3. One records the events of runs if a pipeline has `track: true`, until a minute after the last event.
 // 4. One counts the messages in queues, and one reads runs, while somebody uses `status` or the status page.
-// 5. One forwards the spool's messages while there are any. With `spool.when: always`, it stays open.
+// 5. One forwards the messages of the spooling routes while there are any. With `spool.when: always`, it
+// stays
+//    open. Another forwards the guests.
 //
 // Each step has its own queue, a .dlq, a .parked, and one for each retry delay. With `topology: external`, it
 // also has a lock queue.

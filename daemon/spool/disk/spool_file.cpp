@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "daemon/spool/disk/lane_name.h"
 #include "daemon/spool/disk/message_checksum.h"
-#include "daemon/spool/disk/upload_queue_name.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
@@ -36,8 +36,8 @@ constexpr const char* schema_of_checksums =
     " BEGIN UPDATE OR REPLACE checksum SET id = new.id WHERE id = old.id; END";
 static_assert(version_with_uploads == 2 && application_id == 1650814060);
 
-bool is_in_upload_queue(const LogEntry& entry) {
-  return entry.vhost.starts_with(UploadQueueName::mark);
+bool is_in_side_lane(const LogEntry& entry) {
+  return entry.vhost.starts_with(LaneName::mark);
 }
 
 bool follows(const LogEntry& entry, const LogEntry& before) {
@@ -163,7 +163,7 @@ void SpoolFile::clean() {
 void SpoolFile::delete_rows(const LogEntry& first, uint64_t last_id) {
   dequeue_.with(first.vhost, first.is_set_aside, first.id, last_id).run();
   delete_.with(first.id, last_id).run();
-  if (!is_in_upload_queue(first)) return;
+  if (!is_in_side_lane(first)) return;
   Query(*database_, "DELETE FROM payload WHERE id BETWEEN ? AND ?").with(first.id, last_id).run();
 }
 
@@ -231,7 +231,7 @@ void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish, uint64
   put_.with(entry.id, publish.exchange, publish.routing_key, publish.mandatory, publish.header, publish.body)
       .run();
   enqueue(entry);
-  if (!is_in_upload_queue(entry)) return;
+  if (!is_in_side_lane(entry)) return;
   if (!std::exchange(has_uploads_, true)) database_->run(schema_of_uploads);
   if (const auto& local = publish.local)
     Query(*database_, "INSERT INTO payload VALUES (?, ?, ?, ?, ?)")
@@ -256,7 +256,7 @@ void SpoolFile::remove(const LogEntry& entry) {
 void SpoolFile::change(const LogEntry& entry, const LogEntry& changed) {
   dequeue_.with(entry.vhost, entry.is_set_aside, entry.id, entry.id).run();
   if (changed.id != entry.id) renumber_.with(changed.id, entry.id).run();
-  if (is_in_upload_queue(entry))
+  if (is_in_side_lane(entry))
     Query(*database_, "UPDATE payload SET id = ? WHERE id = ?").with(changed.id, entry.id).run();
   enqueue(changed);
   may_be_empty_ = true;

@@ -35,7 +35,7 @@ inline constexpr const char* damaged_reason = "it is damaged: it does not match 
 
 struct LogEntry {
   uint64_t id = 0;    // grows in the order of acceptance
-  std::string vhost;  // or an UploadQueueName, here and wherever the files take a virtual host
+  std::string vhost;  // or any LaneName, here and wherever the files take a virtual host
   uint64_t bytes = 0;
   uint64_t accepted_ms = 0;  // Unix time
   uint64_t spooled_ms = 0;   // the spool's own time (spool_clock.h)

@@ -155,7 +155,7 @@ std::optional<std::chrono::steady_clock::time_point> SpoolFiles::erasing_due_at(
 }
 
 void SpoolFiles::clean() {
-  note_now();
+  note_at_ = {};  // this transaction writes the spool's state, which most leave out
   for (const auto& file : files_) file->clean();
 }
 

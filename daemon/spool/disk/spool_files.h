@@ -67,8 +67,6 @@ class SpoolFiles {
   // verified that message, because `publish` gets a new checksum.
   void replace(const LogEntry& entry, const LogEntry& changed, const SpooledPublish& publish);
   void clean();
-  // Makes this transaction write the spool's state, which most leave out.
-  void note_now() { note_at_ = {}; }
 
   // --- at any time ---
   const std::vector<std::unique_ptr<SpoolFile>>& all() const { return files_; }

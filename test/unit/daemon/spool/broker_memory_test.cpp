@@ -14,6 +14,7 @@ namespace {
 // A second BrokerMemory on the same facts is what a restart makes.
 struct Facts : Spool {
   SpoolLane& lane(const std::string&) override { std::abort(); }
+  SpoolLane& guest_lane(const std::string&) override { std::abort(); }
   bool is_nearly_full() const override { return false; }
   bool has_room_for_guests(uint64_t /*bytes*/) const override { return true; }
   BrokerMemory& broker_memory() override { return memory; }

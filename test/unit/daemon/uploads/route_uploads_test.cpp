@@ -4,7 +4,7 @@
 #include <deque>
 
 #include "daemon/claims/memory/memory_store.h"
-#include "daemon/spool/disk/upload_queue_name.h"
+#include "daemon/spool/disk/lane_name.h"
 #include "test/unit/daemon/spool/spool_folder_fixture.h"
 
 namespace bellhop::test {
@@ -44,7 +44,7 @@ TEST_CASE("the messages behind a set-aside payload do not wait for the next uplo
   // Another route has the store's one upload in parts, so the large payload has to wait.
   const QuotaShare other_upload(shared.stores.try_emplace("claims", config->limits).first->second.multiparts,
                                 1);
-  RouteUploads uploads(spool->lane(UploadQueueName{"/", "files"}.text()), shared);
+  RouteUploads uploads(spool->lane(LaneName{LaneName::Kind::uploads, "/", "files"}.text()), shared);
 
   REQUIRE(uploads.advance(snapshot));
   CHECK(bodies(*spool, "/").empty());

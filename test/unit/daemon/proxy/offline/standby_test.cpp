@@ -16,31 +16,22 @@ std::string expiration_in(Bytes header) {
   return std::string(proto::decode_content_header(header).value().text(proto::expiration));
 }
 
-// One lane, whose appends end when a test says so.
-class ScriptedSpool final : public Spool, public SpoolLane {
+// Its appends end when a test says so.
+class ScriptedLane : public SpoolLane {
  public:
   std::string bodies;  // of all appends, in their order
   std::string last_expiration;
-  bool has_backlog = false, has_short_backlog = false, takes_guests = true;
+  bool has_backlog = false, has_short_backlog = false;
   size_t forwarder_calls = 0;
-  uint64_t backlog_since_ms = 0;
+  uint64_t bytes = 0;
 
   void flush(const Result<void>& outcome = {}) {
     for (const auto& done : std::exchange(waiting_, {})) done(outcome);
   }
 
-  SpoolLane& lane(const std::string&) override { return *this; }
-  bool is_nearly_full() const override { return false; }
-  bool has_room_for_guests(uint64_t /*bytes*/) const override { return takes_guests; }
-  BrokerMemory& broker_memory() override { return memory_; }
-  std::optional<Buffer> fact(const std::string&) const override { return {}; }
-  void note_fact(const std::string&, Buffer) override {}
   bool is_in_use() const override { return has_backlog; }
   bool is_nearly_through() const override { return has_short_backlog; }
-  std::optional<uint64_t> first_spooled_ms() const override {
-    return has_backlog ? std::optional(backlog_since_ms) : std::nullopt;
-  }
-  uint64_t now_ms() const override { return 1000; }
+  uint64_t waiting_bytes() const override { return bytes; }
   void declare_soon() override { ++forwarder_calls; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor>,
               std::function<void(Result<void>)> done) override {
@@ -51,8 +42,25 @@ class ScriptedSpool final : public Spool, public SpoolLane {
   }
 
  private:
-  BrokerMemory memory_{*this};
   std::vector<std::function<void(Result<void>)>> waiting_;
+};
+
+// It is itself the lane of the spooling routes.
+class ScriptedSpool final : public Spool, public ScriptedLane {
+ public:
+  ScriptedLane guests;
+  uint64_t guest_room_bytes = UINT64_MAX;
+
+  SpoolLane& lane(const std::string&) override { return *this; }
+  SpoolLane& guest_lane(const std::string&) override { return guests; }
+  bool is_nearly_full() const override { return false; }
+  bool has_room_for_guests(uint64_t more_bytes) const override { return more_bytes <= guest_room_bytes; }
+  BrokerMemory& broker_memory() override { return memory_; }
+  std::optional<Buffer> fact(const std::string&) const override { return {}; }
+  void note_fact(const std::string&, Buffer) override {}
+
+ private:
+  BrokerMemory memory_{*this};
 };
 
 // `zeros`: how many bytes its arguments have.
@@ -545,54 +553,44 @@ TEST_CASE("standby: each wait of a spooling publish without confirms is subtract
   }
 }
 
-TEST_CASE("standby: guests and spooling publishes enter the spool in their order") {
+TEST_CASE("standby: guests and spooling publishes enter their own lanes") {
   StandbyRig rig(without_broker, without_confirms);
   rig.send("a");
   CHECK(!rig.standby->uses_spool());
   rig.send_spoolable("b");
   rig.send("c");
-  CHECK(rig.spool->bodies == "abc");
+  CHECK((rig.spool->guests.bodies == "ac" && rig.spool->bodies == "b"));
   rig.spool->flush();
+  CHECK(!rig.standby->is_idle());
+  rig.spool->guests.flush();
   rig.wait_out_connect_timeout();
   CHECK((rig.to_relay().empty() && rig.standby->take_reason_to_leave().empty() && rig.standby->is_idle()));
 }
 
-TEST_CASE("standby: later publishes follow a guest until the backlog has gone or their room is full") {
+TEST_CASE("standby: later publishes follow a guest until its lane is empty, but no spooling route does") {
   StandbyRig rig(without_broker, without_confirms);
   rig.send("a");
   rig.gain_broker();
   rig.send("b");
-  rig.spool->flush();
+  rig.spool->guests.flush();
   CHECK(rig.to_broker() == "1 open");
-  (GENERATE(false, true) ? rig.spool->has_backlog : rig.spool->takes_guests) = false;
-  rig.send("c");
-  CHECK(rig.to_broker().ends_with("1 body c"));
-  rig.spool->has_backlog = rig.spool->takes_guests = true;
+  rig.send_spoolable("order");
+  CHECK(rig.to_broker().ends_with("1 body order"));
+  rig.send("c");  // it need not wait for that order's confirm
+  rig.spool->guests.flush();
+  rig.spool->guests.has_backlog = false;
+  rig.spool->has_backlog = true;
   rig.send("d");
   CHECK(rig.to_broker().ends_with("1 body d"));
-  CHECK(rig.spool->bodies == "ab");
-}
-
-TEST_CASE("standby: a lane that is never empty keeps no connection whose guests have left it") {
-  StandbyRig rig(without_broker, without_confirms);
-  rig.wait_ms(500 - rig.session.now % 500);  // where a pause begins
-  rig.send("a");
-  rig.spool->flush();
-  rig.gain_broker();
-  rig.spool->backlog_since_ms = rig.spool->now_ms();
-  rig.send("b");
-  rig.wait_ms(20);
-  CHECK(rig.to_broker() == "1 open");
-  rig.spool->backlog_since_ms++;
-  rig.wait_ms(10);
-  rig.wait_ms(10);
-  CHECK(rig.to_broker().ends_with("1 body b"));
-  CHECK(rig.spool->bodies == "a");
+  rig.spool->guests.has_backlog = true;
+  rig.send("e");
+  CHECK(rig.to_broker().ends_with("1 body e"));
+  CHECK(rig.spool->guests.bodies == "abc");
 }
 
 TEST_CASE("standby: a connection without guests passes the backlog on other routes") {
   StandbyRig rig(with_broker, without_confirms);
-  rig.spool->has_backlog = true;
+  rig.spool->has_backlog = rig.spool->guests.has_backlog = true;
   rig.send("a");
   CHECK(rig.to_broker() == "1 publish x/k, 1 header 1, 1 body a");
 }
@@ -600,7 +598,7 @@ TEST_CASE("standby: a connection without guests passes the backlog on other rout
 TEST_CASE("standby: a publish without confirms that the spool cannot take ends the session at once") {
   StandbyRig rig(without_broker, without_confirms);
   SECTION("a guest without room") {
-    rig.spool->takes_guests = false;
+    rig.spool->guest_room_bytes = 0;
     rig.send("a");
   }
   SECTION("a direct reply") {
@@ -617,7 +615,7 @@ TEST_CASE("standby: a guest without room waits while the broker may only be slow
   StandbyRig rig(with_broker, without_confirms);
   rig.standby->lose_broker(true);
   rig.standby->prolong_waits(slow_ms);
-  rig.spool->takes_guests = false;
+  rig.spool->guest_room_bytes = 0;
   rig.send("a");
   rig.wait_ms(slow_ms - 1);
   CHECK(rig.standby->take_reason_to_leave().empty());

@@ -18,6 +18,7 @@ namespace bellhop::test {
 class EmptySpool : public Spool, private SpoolLane {
  public:
   SpoolLane& lane(const std::string&) override { return *this; }
+  SpoolLane& guest_lane(const std::string&) override { return *this; }
   bool is_nearly_full() const override { return false; }
   bool has_room_for_guests(uint64_t /*bytes*/) const override { return true; }
   BrokerMemory& broker_memory() override { return memory_; }

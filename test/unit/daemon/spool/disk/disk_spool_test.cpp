@@ -61,9 +61,9 @@ TEST_CASE("guests have half of the spool, also after a restart, and never its la
   TestFolder folder;
   folder.config.max_bytes = 1000 * kb;
   auto spool = folder.open();
-  SpooledPublish guest = publish(std::string(400 * kb, 'g'));
-  guest.is_guest = true;
-  REQUIRE(append(spool->lane("/"), {guest, publish(std::string(300 * kb, 'o'))}));
+  REQUIRE(append(spool->guest_lane("/"), {publish(std::string(300 * kb, 'g'))}));
+  REQUIRE(append(spool->guest_lane("other"), {publish(std::string(100 * kb, 'g'))}));
+  REQUIRE(append(spool->lane("/"), {publish(std::string(300 * kb, 'o'))}));
   if (GENERATE(false, true)) {
     spool.reset();
     spool = folder.open();
@@ -75,15 +75,42 @@ TEST_CASE("guests have half of the spool, also after a restart, and never its la
     CHECK(spool->has_room_for_guests(40 * kb));
     CHECK_FALSE(spool->has_room_for_guests(60 * kb));
   }
-  SECTION("the guests' lane becomes empty beside another") {
-    REQUIRE(append(spool->lane("other"), {publish(std::string(150 * kb, 'o'))}));
-    const auto waiting = spool->lane("/").read_waiting(0, 2, 1000 * kb).value();
-    spool->lane("/").remove_forwarded({waiting[0].id, waiting[1].id});
-    REQUIRE(bodies(*spool, "/").empty());
-    CHECK(spool->has_room_for_guests(500 * kb));
+  SECTION("guests that leave make room at once, whatever else waits") {
+    DiskLane& guests = spool->guest_lane("/");
+    guests.remove_forwarded({guests.read_waiting(0, 1, 1).value()[0].id});
+    REQUIRE(guests.read_waiting(0, 1, 1).value().empty());
+    CHECK(spool->has_room_for_guests(390 * kb));
+    CHECK_FALSE(spool->has_room_for_guests(410 * kb));
     spool.reset();
-    CHECK(folder.open()->has_room_for_guests(500 * kb));
+    CHECK(folder.open()->has_room_for_guests(390 * kb));
   }
+}
+
+TEST_CASE("guests keep only their own lane in use, but count for their virtual host", "[spool]") {
+  const TestFolder folder;
+  auto spool = folder.open();
+  REQUIRE(append(spool->guest_lane("/"), {publish("guest")}));
+  if (GENERATE(false, true)) {
+    spool.reset();
+    spool = folder.open();
+  }
+  CHECK((spool->guest_lane("/").is_in_use() && !spool->lane("/").is_in_use()));
+  CHECK((!spool->lane("/").counts.is_empty() && spool->lane("other").counts.is_empty()));
+  const SpoolState state = spool->state();
+  REQUIRE(state.vhosts.size() == 1);
+  CHECK((state.vhosts[0].vhost == "/" && state.vhosts[0].waiting == 1 && state.uploads.empty()));
+
+  REQUIRE(append(spool->lane("other"), {publish("order")}));
+  CHECK_FALSE(spool->guest_lane("other").counts.is_empty());
+}
+
+TEST_CASE("a lane's name says what it is for", "[spool]") {
+  using enum LaneName::Kind;
+  const auto [kind, route, text] = GENERATE(table<LaneName::Kind, std::string, std::string>(
+      {{routes, "", "shop"}, {uploads, "guests", "\1guests\1shop"}, {guests, "", "\1\2guests\1shop"}}));
+  CHECK(LaneName{kind, "shop", route}.text() == text);
+  const LaneName read = LaneName::of(text);
+  CHECK((read.kind == kind && read.vhost == "shop" && read.route == route));
 }
 
 TEST_CASE("a batch that does not fit is refused whole", "[spool]") {

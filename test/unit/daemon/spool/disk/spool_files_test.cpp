@@ -3,7 +3,7 @@
 #include <fstream>
 #include <set>
 
-#include "daemon/spool/disk/upload_queue_name.h"
+#include "daemon/spool/disk/lane_name.h"
 #include "test/unit/daemon/spool/spool_folder_fixture.h"
 
 using namespace bellhop;
@@ -105,7 +105,7 @@ TEST_CASE("an upload queue moves no message that was damaged during its upload",
   { REQUIRE(append(folder.open()->lane("/"), {claim, claim})); }
   run_sql(folder.config.path + "/messages-1.db", "UPDATE message SET exchange = 'other' WHERE id = 1");
   const auto spool = folder.open();
-  DiskLane& queue = spool->lane(UploadQueueName{"/", "files"}.text());
+  DiskLane& queue = spool->lane(LaneName{LaneName::Kind::uploads, "/", "files"}.text());
   const auto moved = queue.move_to_lane([](uint64_t id, SpooledPublish& uploaded) {
     uploaded = publish("uploaded " + std::to_string(id));
     return true;

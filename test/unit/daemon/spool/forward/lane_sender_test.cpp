@@ -601,17 +601,18 @@ TEST_CASE("publishes that follow a line do not put the lane in use", "[spool][fo
   CHECK(rig.is_in_use());
 }
 
-TEST_CASE("a line holds no publish while the spool is half full", "[spool][forwarder]") {
+TEST_CASE("a line holds no publish beyond half of the room that guests leave", "[spool][forwarder]") {
   Rig rig;
   rig.add({"a"});
   CHECK(rig.run() == Texts{"a"});
   rig.give_back(1);
   CHECK(rig.run().empty());
   Quota bytes(100);
-  bytes.take_anyway(49);
-  CHECK(rig.lane.counts.holds(publish("b"), false, bytes));
+  const auto [guest_bytes, held_bytes] = GENERATE(std::pair(0U, 50U), std::pair(50U, 25U));
+  bytes.take_anyway(guest_bytes + held_bytes - 1);
+  CHECK(rig.lane.counts.holds(publish("b"), false, bytes, guest_bytes));
   bytes.take_anyway(1);
-  CHECK_FALSE(rig.lane.counts.holds(publish("b"), false, bytes));
+  CHECK_FALSE(rig.lane.counts.holds(publish("b"), false, bytes, guest_bytes));
 }
 
 TEST_CASE("returned plain messages wait for their queue, and later ones behind them", "[spool][forwarder]") {

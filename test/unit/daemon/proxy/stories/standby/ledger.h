@@ -22,6 +22,9 @@ class Ledger {
   ChannelRecord& add_channel(ConnectionRecord& connection) {
     return channels_.emplace_back(ChannelRecord{&connection});
   }
+  LaneRecord& add_lane(std::string vhost, bool is_for_guests) {
+    return lanes_.emplace_back(LaneRecord{std::move(vhost), is_for_guests});
+  }
   PublishRecord& add(PublishRecord made) {
     const std::string id = made.id;
     PublishRecord& publish = publishes_.emplace(id, std::move(made)).first->second;
@@ -39,11 +42,12 @@ class Ledger {
   }
 
   // --- the spool and the broker ---
-  void on_append(PublishRecord& publish) {
-    expect(publish.spools != Spools::no || publish.may_be_guest, publish,
-           "enters the spool, which is not for it");
+  void on_append(PublishRecord& publish, const LaneRecord& lane) {
+    expect(lane.is_for_guests ? publish.may_be_guest : publish.spools != Spools::no, publish,
+           "enters a lane that is not for it");
     expect(!std::exchange(publish.was_appended, true), publish, "enters the spool twice");
-    expect(is_always || publish.begun_ms < recovered_ms, publish, "is spooled long after the last incident");
+    expect((is_always && !lane.is_for_guests) || publish.begun_ms < recovered_ms, publish,
+           "is spooled long after the last incident");
     const ConnectionRecord& connection = *publish.channel->connection;
     if (is_served_by_disk(connection) && clock_.now_ms > publish.whole_ms + turn_ms() &&
         !is_behind_upload(publish, never, clock_.now_ms - turn_ms())) {
@@ -383,6 +387,7 @@ class Ledger {
   Clock& clock_;
   Broker& broker_;
   Store& store_;
+  std::list<LaneRecord> lanes_;
   std::list<ConnectionRecord> connections_;
   std::list<ChannelRecord> channels_;
   std::map<std::string, PublishRecord> publishes_;       // by id

@@ -24,6 +24,11 @@ class Outages {
   std::vector<std::pair<uint64_t, uint64_t>> times_;
 };
 
+struct LaneRecord {
+  std::string vhost;
+  bool is_for_guests;
+};
+
 // Times are those at which the client acts or hears.
 struct ConnectionRecord {
   std::string name;

@@ -88,8 +88,8 @@ class StandbyStory {
     if (has("the spool's flush is slow", 3)) spool_->flush_ms_max = 300;
     if (has("some of the spool's flushes fail", 6)) spool_->fails_one_in = 3;
     if (has("the forwarder is slow", 2)) {
-      forwarder_.round_ms = 20 + clock.below(300);
-      forwarder_.batch_max = 1;
+      speed_.round_ms = 20 + clock.below(300);
+      speed_.batch_max = 1;
     }
   }
 
@@ -397,6 +397,9 @@ class StandbyStory {
     for (const std::string_view name : trait_names) traits += std::string(name) + "; ";
     clock.note(traits);
     connect_checks();
+    spool_->on_new_lane = [this](MemorySpool::Lane& lane) {
+      forwarders_.emplace_back(clock, broker_, topology_, *spool_, lane, ledger_, speed_);
+    };
     sidecar_.emplace(clock, broker_, std::vector<std::shared_ptr<ClaimStore>>{store_}, load(), 0, nullptr,
                      [this] {
                        spool_->open();
@@ -409,8 +412,8 @@ class StandbyStory {
     at(calm_ms_ + 1200, "the spool and its forwarder are well", [this] {
       spool_->flush_ms_max = 5;
       spool_->fails_one_in = 0;
-      forwarder_.round_ms = 40;
-      forwarder_.batch_max = SIZE_MAX;
+      speed_.round_ms = 40;
+      speed_.batch_max = SIZE_MAX;
     });
     for (const Cast& cast : casts_) {
       Service& service = services_.emplace_back(*stage_, cast.habits);
@@ -446,7 +449,8 @@ class StandbyStory {
   Topology topology_{clock, broker_};
   Ledger ledger_{clock, broker_, *store_};
   const std::shared_ptr<MemorySpool> spool_ = std::make_shared<MemorySpool>(clock, ledger_);
-  SimpleForwarder forwarder_{clock, broker_, topology_, *spool_, ledger_};
+  SimpleForwarder::Speed speed_;
+  std::list<SimpleForwarder> forwarders_;
   std::optional<Sidecar> sidecar_;
   std::optional<Stage> stage_;
   std::list<Service> services_;
