@@ -624,12 +624,12 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
   rig.add({"c"});
   CHECK(rig.run().empty());
   CHECK(rig.waiting() == Texts{"a", "b", "c"});
-  CHECK(rig.lane.counts.without_queue() == 0);  // a stop must wait, because the queue may be there for "c"
+  CHECK(rig.lane.counts.stuck() == 0);  // a stop must wait, because the queue may be there for "c"
   rig.now_ms += 1000;
   CHECK(rig.run() == Texts{"a"});
   rig.give_back(3);
   rig.hidden_tags++;
-  CHECK(rig.lane.counts.without_queue() == 3);
+  CHECK(rig.lane.counts.stuck() == 3);
   CHECK((rig.holds() && !rig.is_in_use()));
   CHECK_FALSE(rig.sender->is_catching_up());
   CHECK_FALSE(rig.sender->is_done());
@@ -640,7 +640,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
     rig.now_ms = GENERATE(uint64_t{3001}, uint64_t{grace_ms});
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
-    CHECK(rig.lane.counts.without_queue() == 0);
+    CHECK(rig.lane.counts.stuck() == 0);
     CHECK(rig.run() == Texts{"b", "c"});
     CHECK((rig.is_in_use() && rig.sender->is_catching_up()));
     rig.ack_all();
@@ -658,7 +658,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
     rig.drop_oldest();
     CHECK(rig.run() == Texts{"b"});
     rig.give_back(3);
-    CHECK(rig.lane.counts.without_queue() == 2);
+    CHECK(rig.lane.counts.stuck() == 2);
     rig.now_ms = grace_ms;
     CHECK(rig.run() == Texts{"b"});
     rig.ack_all();
@@ -677,7 +677,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
   }
   SECTION("the next connection tries the first at once") {
     rig.reconnect();
-    CHECK(rig.lane.counts.without_queue() == 0);
+    CHECK(rig.lane.counts.stuck() == 0);
     CHECK(rig.run() == Texts{"a"});
     rig.ack_all();
     CHECK(rig.run() == Texts{"b", "c"});
@@ -687,7 +687,7 @@ TEST_CASE("returned plain messages wait for their queue, and later ones behind t
   CHECK(rig.waiting().empty());
   CHECK(rig.reasons().empty());
   CHECK(rig.sender->is_done());
-  CHECK(rig.lane.counts.without_queue() == 0);
+  CHECK(rig.lane.counts.stuck() == 0);
   CHECK(rig.spool->state().discarded == discarded_count);
 }
 

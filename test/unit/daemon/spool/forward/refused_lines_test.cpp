@@ -233,14 +233,27 @@ TEST_CASE("lines 6: after the grace each stray gets one attempt", "[spool][lines
   lines.pass(lines_grace_ms - 1);
   REQUIRE(lines.refuse(1, stray));
   CHECK(lines.pause_ms() == 1);
-  CHECK(lines.without_queue() == 3);
+  CHECK(lines.stuck() == 3);
   lines.pass(1);
   CHECK_FALSE(lines.refuse(1, stray));
   lines.end(1, LineEnd::passed);
   CHECK(lines.all_due() == LineIds{2, 3});
   CHECK(lines.given_up(2, 0) == nullptr);
   CHECK(lines.holds_back(4));
-  CHECK(lines.without_queue() == 0);
+  CHECK(lines.stuck() == 0);
+}
+
+TEST_CASE("lines: a drain skips a line only once its latest retry has failed", "[spool][lines]") {
+  const auto refusal = GENERATE(nack, stray);
+  Lines lines;
+  lines.refuse_first(2, refusal);
+  CHECK(lines.stuck() == 0);
+  lines.pass(1000);
+  REQUIRE(lines.refuse(1, refusal));
+  CHECK(lines.stuck() == 2);
+  lines.pass(2000);
+  lines.accept(1);  // a worker is emptying the queue
+  CHECK(lines.stuck() == 0);
 }
 
 TEST_CASE("lines 6: after the grace the declarations are repeated once for a run of strays",

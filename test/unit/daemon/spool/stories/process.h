@@ -79,6 +79,7 @@ class Process final : SocketWatcher {
     if (is_blocked_) set_aside_old_ones();
     const Result<uint64_t> wait_ms = is_blocked_ ? Result<uint64_t>(1000) : sender_->pump(config());
     if (!wait_ms) return disconnect();
+    check_drain();
     lane_.counts.note_catching_up(!config().is_always && !is_blocked_ && sender_->is_catching_up(),
                                   clock_.now_ms);
     if (config().is_always || !sender_->is_done()) busy_ms_ = clock_.now_ms;
@@ -87,6 +88,20 @@ class Process final : SocketWatcher {
                   &Process::forward);
     if (clock_.now_ms >= busy_ms_ + idle_close_ms || socket_->send(out_) < 0) return disconnect();
     plan(forward_timer_, wait_ms.value(), &Process::forward);
+  }
+  // A drain lasts while more messages wait than are stuck. Once nothing has moved for a while, it must be
+  // over.
+  void check_drain() {
+    constexpr uint64_t quiet_ms_max = 10'000;
+    const LaneCounts& counts = lane_.counts;
+    const std::tuple now(counts.waiting(), counts.forwarded(), counts.revision());
+    if (std::exchange(seen_, now) != now || is_blocked_ || !sender_->is_settled() ||
+        spool_.disk.fails_one_in != 0)
+      moved_ms_ = clock_.now_ms;
+    clock_.expect(clock_.now_ms < moved_ms_ + quiet_ms_max || counts.waiting() <= counts.stuck(),
+                  "a drain would wait for messages that the broker keeps refusing");
+    clock_.expect(counts.stuck() == 0 || counts.refused_bytes() != 0,
+                  "a drain would skip messages that the broker has not refused");
   }
   void connect() {
     if (!has_work()) return;
@@ -160,7 +175,7 @@ class Process final : SocketWatcher {
     return false;
   }
   void begin_sending() {
-    busy_ms_ = clock_.now_ms;
+    busy_ms_ = moved_ms_ = clock_.now_ms;
     ledger_.on_connect();
     sender_.emplace(spool_.broker_memory(), lane_, lasting_, skipped_, out_, Message::frame_bytes_max);
     sender_->watch([this](const WaitingPublish& waiting) {
@@ -190,7 +205,8 @@ class Process final : SocketWatcher {
   LaneSender::Lasting lasting_;
   SkippedDeclarations skipped_;
   std::optional<LaneSender> sender_;
-  uint64_t looked_ms_ = 0, busy_ms_ = 0;
+  uint64_t looked_ms_ = 0, busy_ms_ = 0, moved_ms_ = 0;
+  std::tuple<uint64_t, uint64_t, uint64_t> seen_;  // of the lane, by check_drain()
   uint64_t link_free_ms_ = 0;  // until then, heavy messages keep the outbox from the broker
   bool is_blocked_ = false, is_backing_off_ = false;
 };
