@@ -595,10 +595,11 @@ TEST_CASE("standby: a connection without guests passes the backlog on other rout
   CHECK(rig.to_broker() == "1 publish x/k, 1 header 1, 1 body a");
 }
 
-TEST_CASE("standby: a publish without confirms that the spool cannot take ends the session at once") {
+TEST_CASE("standby: a publish without confirms that cannot wait ends the session at once") {
   StandbyRig rig(without_broker, without_confirms);
-  SECTION("a guest without room") {
+  SECTION("a guest without room in a drain") {
     rig.spool->guest_room_bytes = 0;
+    rig.session.state->phase = EndPhase::awaiting_handlers;
     rig.send("a");
   }
   SECTION("a direct reply") {
@@ -610,13 +611,12 @@ TEST_CASE("standby: a publish without confirms that the spool cannot take ends t
   CHECK(rig.spool->bodies == "b");
 }
 
-TEST_CASE("standby: a guest without room waits while the broker may only be slow") {
+TEST_CASE("standby: a direct reply waits while the broker may only be slow") {
   constexpr uint64_t slow_ms = 60'000;
   StandbyRig rig(with_broker, without_confirms);
   rig.standby->lose_broker(true);
   rig.standby->prolong_waits(slow_ms);
-  rig.spool->guest_room_bytes = 0;
-  rig.send("a");
+  rig.send_to("", "amq.rabbitmq.reply-to.caller", "a");
   rig.wait_ms(slow_ms - 1);
   CHECK(rig.standby->take_reason_to_leave().empty());
   SECTION("it answers again") {
@@ -627,6 +627,62 @@ TEST_CASE("standby: a guest without room waits while the broker may only be slow
     rig.wait_ms(1);
     CHECK(rig.standby->take_reason_to_leave().starts_with("CONNECTION_FORCED"));
   }
+}
+
+TEST_CASE("standby: a guest without room waits for as long as the outage lasts") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.spool->guests.flush();
+  rig.spool->guest_room_bytes = 0;
+  rig.send("b");
+  rig.wait_ms(3'600'000);
+  CHECK(rig.standby->take_reason_to_leave().empty());
+  CHECK((rig.standby->has_waiting_guest() && rig.standby->wait() == WaitReason::spool_full));
+  SECTION("the spool gets room") {
+    rig.spool->guest_room_bytes = UINT64_MAX;
+    rig.wait_ms(100);
+    CHECK(rig.spool->guests.bodies == "ab");
+  }
+  SECTION("the broker returns, and the guest stays behind the earlier one") {
+    rig.gain_broker();
+    CHECK(rig.to_broker() == "1 open");
+    rig.spool->guests.has_backlog = false;
+    rig.wait_ms(100);
+    CHECK(rig.to_broker().ends_with("1 body b"));
+  }
+  CHECK(!rig.standby->has_waiting_guest());
+}
+
+TEST_CASE(
+    "standby: a connection leaves an eighth of its guests' bytes to others, until its client has gone") {
+  StandbyRig rig(without_broker, without_confirms);
+  for (int left = 80; left > 0; --left) rig.send(std::string(4000, 'a'));
+  rig.spool->guest_room_bytes = 40'000;
+  rig.send("b");
+  CHECK(rig.standby->has_waiting_guest());
+  if (GENERATE(false, true)) {
+    rig.session.state->client_gone = true;
+  } else {
+    rig.spool->guest_room_bytes = 50'000;
+  }
+  rig.wait_ms(100);
+  CHECK(rig.spool->guests.bodies.ends_with("ab"));
+}
+
+TEST_CASE("standby: with a broker, a connection adds at most what the guests' lane held and 4 MiB") {
+  constexpr uint64_t mib = 1 << 20;
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.spool->guests.bytes = mib;
+  rig.gain_broker();
+  for (int left = 2000; left > 0 && !rig.standby->has_waiting_guest(); --left) {
+    rig.spool->guests.flush();
+    rig.send(std::string(4000, 'b'));
+  }
+  // The standby also counts what it needs to hold each publish.
+  CHECK(rig.spool->guests.bodies.size() > 4 * mib);
+  CHECK(rig.spool->guests.bodies.size() < 5 * mib);
+  CHECK(rig.to_broker() == "1 open");
 }
 
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {

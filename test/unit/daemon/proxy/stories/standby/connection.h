@@ -54,7 +54,7 @@ class LibraryConnection {
     if (!heeds_blocked) return;
     client_.on_blocked = [this](const proto::Frame& frame) {
       is_blocked_ = method_of(frame) == proto::method::connection_blocked;
-      is_blocked_by_spool = is_blocked_ && as_text(frame.payload).ends_with("nearly full");
+      is_blocked_by_spool = is_blocked_ && as_text(frame.payload).contains("spool");
     };
   }
 
@@ -232,6 +232,8 @@ class LibraryConnection {
     record.was_closed_by_bellhop = true;
     clock_.expect(!text.contains("has not answered a request"),
                   record.name + " loses its connection for a slow reply");
+    clock_.expect(!text.contains("no room") || was_drained(),
+                  record.name + " loses its connection for lack of room");
     const Broker::Peer* const link = stage_.ledger.last_link(record);
     const uint64_t left_ms = link != nullptr ? link->wire->closed_ms() : 0;
     const bool is_for_lost_link = text.contains("was lost") || text.ends_with("'shutdown'");

@@ -205,7 +205,6 @@ class Ledger {
   // Of a first copy. Publishes on other routes may overtake the spool.
   void check_order(const PublishRecord& publish) {
     if (publish.spools == Spools::perhaps || publish.met_full_spool || publish.met_failed_flush) return;
-    if (publish.may_be_guest && publish.was_appended && has_met_full_room(publish)) return;
     size_t& arrived_count = publish.channel->arrived_counts[publish.spools == Spools::yes ? 0
                                                             : publish.may_be_guest        ? 1
                                                                                           : 2];
@@ -364,7 +363,7 @@ class Ledger {
       return true;
     if (publish.spools == Spools::yes) return false;
     if (excuses_loss(clock_, has_lost_link(publish), manual::spool_closes)) return true;
-    // The spool could not take it, and its client has been told.
+    // The spool could not take it when its session ended for another reason, and its client has been told.
     return excuses_loss(clock_,
                         connection.was_closed_by_bellhop &&
                             outages.overlap(publish.begun_ms, connection.ended_ms) &&
