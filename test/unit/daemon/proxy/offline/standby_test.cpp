@@ -160,6 +160,7 @@ class StandbyRig : private SessionHost {
     standby->gain_broker(broker_outbox_);
     standby->pump();
   }
+  void begin_drain() { session.shared.drain.phase = session.state->phase = EndPhase::awaiting_handlers; }
   void wait_ms(uint64_t ms) {
     session.now += ms;
     standby->pump();
@@ -599,7 +600,7 @@ TEST_CASE("standby: a publish without confirms that cannot wait ends the session
   StandbyRig rig(without_broker, without_confirms);
   SECTION("a guest without room in a drain") {
     rig.spool->guest_room_bytes = 0;
-    rig.session.state->phase = EndPhase::awaiting_handlers;
+    rig.begin_drain();
     rig.send("a");
   }
   SECTION("a direct reply") {
@@ -683,6 +684,9 @@ TEST_CASE("standby: with a broker, a connection adds at most what the guests' la
   CHECK(rig.spool->guests.bodies.size() > 4 * mib);
   CHECK(rig.spool->guests.bodies.size() < 5 * mib);
   CHECK(rig.to_broker() == "1 open");
+  rig.begin_drain();  // which would drop the guest if the lane took longer than it does
+  rig.wait_ms(100);
+  CHECK(!rig.standby->has_waiting_guest());
 }
 
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
