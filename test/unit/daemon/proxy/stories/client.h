@@ -30,7 +30,8 @@ class Client {
 
   // The client lasts as long as the story. It sends its whole handshake at once.
   Client(Clock& clock, Sidecar& sidecar, std::string connection_name, const std::string& user, Calls calls,
-         uint32_t frame_bytes_max = Message::frame_bytes_max, Buffer properties = {})
+         uint32_t frame_bytes_max = Message::frame_bytes_max, Buffer properties = {},
+         std::string_view vhost = "/")
       : name(std::move(connection_name)),
         wire(std::make_shared<Wire>(clock, name)),
         clock_(clock),
@@ -57,7 +58,7 @@ class Client {
     proto::put_field(properties, "connection_name", name);
     send(joined({greeting_header(), connection_start_ok(user, sidecar.broker.password, properties),
                  connection_tune(proto::method::connection_tune_ok, {channel_max, frame_bytes_max, 0}),
-                 connection_open()}));
+                 connection_open(vhost)}));
   }
 
   void send(Buffer frames) const { wire->write(std::move(frames)); }

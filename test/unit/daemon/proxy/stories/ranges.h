@@ -26,6 +26,7 @@ inline constexpr std::array ranges{
     Range{forwarding_range_first_seed, 10, play_forwarding_story},
     Range{ending_range_first_seed, 20, play_ending_story},
     Range{twins_range_first_seed, 2, play_twins_story},
+    Range{guests_range_first_seed, 6, play_standby_story},
 };
 
 inline const Range& range_of(uint64_t seed) {

@@ -95,7 +95,7 @@ class Process final : SocketWatcher {
     constexpr uint64_t quiet_ms_max = 10'000;
     const LaneCounts& counts = lane_.counts;
     const std::tuple now(counts.waiting(), counts.forwarded(), counts.revision());
-    if (std::exchange(seen_, now) != now || is_blocked_ || !sender_->is_settled() ||
+    if (std::exchange(seen_, now) != now || is_blocked_ || broker_.is_away() || !sender_->is_settled() ||
         spool_.disk.fails_one_in != 0)
       moved_ms_ = clock_.now_ms;
     clock_.expect(clock_.now_ms < moved_ms_ + quiet_ms_max || counts.waiting() <= counts.stuck(),

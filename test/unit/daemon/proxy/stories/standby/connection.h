@@ -38,9 +38,9 @@ class LibraryConnection {
     std::function<void()> on_idle, on_end;
   };
 
-  LibraryConnection(const Stage& stage, const std::string& name, size_t channel_count, bool heeds_blocked,
-                    Calls calls)
-      : record(stage.ledger.add_connection(name)),
+  LibraryConnection(const Stage& stage, const std::string& name, const std::string& vhost,
+                    size_t channel_count, bool heeds_blocked, Calls calls)
+      : record(stage.ledger.add_connection(name, vhost)),
         channels(channel_count),
         stage_(stage),
         clock_(stage.clock),
@@ -48,13 +48,13 @@ class LibraryConnection {
         client_(clock_, stage.sidecar, name, "user",
                 {[this] { run(); }, [this](const proto::Frame& frame) { on_frame(frame); }, [this] { run(); },
                  [this] { end(); }},
-                Message::frame_bytes_max, heeds_blocked ? blocked_capability() : Buffer()) {
+                Message::frame_bytes_max, heeds_blocked ? blocked_capability() : Buffer(), vhost) {
     client_.provoked_code = proto::reply::connection_forced;  // on_close() judges it
     client_.outlives_broker = true;
     if (!heeds_blocked) return;
     client_.on_blocked = [this](const proto::Frame& frame) {
-      is_blocked_ = method_of(frame) == proto::method::connection_blocked;
-      is_blocked_by_spool = is_blocked_ && as_text(frame.payload).contains("spool");
+      record.is_blocked = method_of(frame) == proto::method::connection_blocked;
+      is_blocked_by_spool = record.is_blocked && as_text(frame.payload).contains("spool");
     };
   }
 
@@ -106,7 +106,7 @@ class LibraryConnection {
   }
   // Does the steps that need not wait. The other channels wait for the first one's declarations.
   void run() {
-    if (!is_usable() || !client_.is_open() || is_blocked_) return;
+    if (!is_usable() || !client_.is_open() || record.is_blocked) return;
     joins_writes_ = !clock_.one_in(3);
     for (Channel& channel : channels) {
       while (channel.awaited == 0 && !channel.steps.empty() && (channel.id == 1 || has_declared)) {
@@ -134,7 +134,7 @@ class LibraryConnection {
   std::string what_waits() const {
     if (record.ended_ms != never) return {};
     if (is_closing_ || !client_.is_open()) return record.name + " does not open or close";
-    if (is_blocked_) return record.name + " stays blocked";
+    if (record.is_blocked) return record.name + " stays blocked";
     for (const Channel& channel : channels) {
       if (channel.awaited != 0) return record.name + " awaits a reply";
       if (!channel.unconfirmed.empty()) return channel.unconfirmed.begin()->second->id + " has no outcome";
@@ -267,7 +267,7 @@ class LibraryConnection {
   uint64_t written_ms_ = 0;  // when the last publish is whole
   Buffer unsent_;
   bool joins_writes_ = false, may_stall_ = false;
-  bool is_blocked_ = false, is_closing_ = false;
+  bool is_closing_ = false;
 };
 
 }  // namespace bellhop::test::model::spooling

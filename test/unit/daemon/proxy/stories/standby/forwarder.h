@@ -29,7 +29,10 @@ class SimpleForwarder {
   }
 
  private:
-  bool has_broker() const { return !broker_.is_away() && !broker_.has_alarm(); }
+  bool has_broker() const {
+    return !broker_.is_away() && !broker_.has_alarm() &&
+           !(lane_.record.is_late && clock_.now_ms < ledger_.recovered_ms + 500);
+  }
   bool is_always() const { return ledger_.is_always && !lane_.record.is_for_guests; }
   const std::string& vhost() const { return lane_.record.vhost; }
   void plan_round() {

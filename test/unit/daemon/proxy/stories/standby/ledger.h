@@ -16,8 +16,8 @@ class Ledger {
 
   Ledger(Clock& clock, Broker& broker, Store& store) : clock_(clock), broker_(broker), store_(store) {}
 
-  ConnectionRecord& add_connection(std::string name) {
-    return connections_.emplace_back(ConnectionRecord{std::move(name)});
+  ConnectionRecord& add_connection(std::string name, std::string vhost) {
+    return connections_.emplace_back(ConnectionRecord{std::move(name), std::move(vhost), clock_.now_ms});
   }
   ChannelRecord& add_channel(ConnectionRecord& connection) {
     return channels_.emplace_back(ChannelRecord{&connection});
@@ -33,6 +33,7 @@ class Ledger {
     publish.place = publishes_.size();
     return publish;
   }
+  const std::list<ConnectionRecord>& connections() const { return connections_; }
   PublishRecord& of(const Message& message) { return publishes_.at(message.id()); }
   // The session's latest connection to a broker. Null: it has had none.
   const Broker::Peer* last_link(const ConnectionRecord& connection) const {
@@ -45,8 +46,10 @@ class Ledger {
   void on_append(PublishRecord& publish, const LaneRecord& lane) {
     expect(lane.is_for_guests ? publish.may_be_guest : publish.spools != Spools::no, publish,
            "enters a lane that is not for it");
+    expect(lane.vhost == publish.channel->connection->vhost, publish, "enters another virtual host's lane");
+    if (lane.is_for_guests) publish.channel->connection->guest_bytes += publish.payload.size();
     expect(!std::exchange(publish.was_appended, true), publish, "enters the spool twice");
-    expect((is_always && !lane.is_for_guests) || publish.begun_ms < recovered_ms, publish,
+    expect((is_always && !lane.is_for_guests) || lane.is_late || publish.begun_ms < recovered_ms, publish,
            "is spooled long after the last incident");
     const ConnectionRecord& connection = *publish.channel->connection;
     if (is_served_by_disk(connection) && clock_.now_ms > publish.whole_ms + turn_ms() &&
@@ -205,6 +208,10 @@ class Ledger {
   // Of a first copy. Publishes on other routes may overtake the spool.
   void check_order(const PublishRecord& publish) {
     if (publish.spools == Spools::perhaps || publish.met_full_spool || publish.met_failed_flush) return;
+    // A late publish that found no room goes to the broker, whatever the spool holds.
+    if (const Broker::Peer* const link = publish.arrivals.front().link;
+        link != nullptr && link->is_late() && has_met_full_room(publish))
+      return;
     size_t& arrived_count = publish.channel->arrived_counts[publish.spools == Spools::yes ? 0
                                                             : publish.may_be_guest        ? 1
                                                                                           : 2];
@@ -214,7 +221,10 @@ class Ledger {
     std::erase_if(confirmed_backlog_, [](const PublishRecord* each) {
       return each->in_spool != InSpool::waiting || !each->arrivals.empty();
     });
-    expect(confirmed_backlog_.empty() || confirmed_backlog_.front()->outcome_ms >= publish.begun_ms, publish,
+    const auto first =
+        std::ranges::find(confirmed_backlog_, publish.channel->connection->vhost,
+                          [](const PublishRecord* each) { return each->channel->connection->vhost; });
+    expect(first == confirmed_backlog_.end() || (*first)->outcome_ms >= publish.begun_ms, publish,
            "overtakes a message that the spool had confirmed before");
   }
   void check_copies(const PublishRecord& publish) {
@@ -363,6 +373,9 @@ class Ledger {
       return true;
     if (publish.spools == Spools::yes) return false;
     if (excuses_loss(clock_, has_lost_link(publish), manual::spool_closes)) return true;
+    if (excuses_loss(clock_, connection.was_drained && publish.may_be_guest && has_met_full_room(publish),
+                     manual::guests_in_drain))
+      return true;
     // The spool could not take it when its session ended for another reason, and its client has been told.
     return excuses_loss(clock_,
                         connection.was_closed_by_bellhop &&

@@ -17,6 +17,8 @@ inline constexpr std::string_view spool_full =
 inline constexpr std::string_view spool_repeats = "daemon/spool/forward/refused_lines.h: rule 13";
 inline constexpr std::string_view spool_passed_by =
     "daemon/proxy/offline/standby.h: rule 4; prevented by Use publisher confirms";
+inline constexpr std::string_view guests_in_drain =
+    "daemon/proxy/offline/standby_publishes.h: rule 4; prevented by Use publisher confirms";
 inline constexpr std::string_view unread_in_alarm = "daemon/proxy/publish/publish_frames.h: rule 1";
 
 }  // namespace bellhop::test::model::manual

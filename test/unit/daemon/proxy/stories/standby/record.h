@@ -27,15 +27,19 @@ class Outages {
 struct LaneRecord {
   std::string vhost;
   bool is_for_guests;
+  bool is_late = false;  // its forwarder stands still until after the other lanes' recovery
 };
 
 // Times are those at which the client acts or hears.
 struct ConnectionRecord {
-  std::string name;
+  std::string name, vhost;
+  uint64_t began_ms;
   uint64_t ended_ms = never;
   uint64_t unread_from_ms = never;  // bellhop had decided to close it
   uint64_t close_asked_ms = never;
   uint64_t spool_answered_ms = 0;  // for its latest publish
+  uint64_t guest_bytes = 0;        // of the payloads that it has appended to the guests' lane
+  bool is_blocked = false;         // its client has been told so
   bool was_killed = false, was_drained = false;
   bool was_closed_by_bellhop = false;
   bool has_refused_channel = false;

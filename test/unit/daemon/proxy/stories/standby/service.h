@@ -7,9 +7,11 @@
 
 namespace bellhop::test::model::spooling {
 
-// The exchange `orders` has a spooling route, as have `bulk` and `starts`. The exchange `events` has none. A
-// request is an order with direct reply-to.
-enum class Way : uint8_t { order, event, request, start, bulk, unroutable, nacked, no_exchange };
+// The exchange `orders` has a spooling route, as have `bulk` and `starts`. `events` and `logs` have none. A
+// request is an order with direct reply-to, and a log is a large event that goes to no store.
+enum class Way : uint8_t { order, event, request, start, bulk, log, unroutable, nacked, no_exchange };
+
+inline constexpr size_t log_bytes = 60'000;
 
 struct Habits {
   std::string name;
@@ -32,6 +34,7 @@ struct Habits {
   bool has_exclusive_queue = false, has_auto_delete_queue = false, has_long_declaration = false;
   std::string queues_of{};  // not empty: it declares nothing, and publishes to the queues of that service
   bool only_declares = false;
+  std::string vhost = "/";
 };
 
 class Service {
@@ -42,7 +45,7 @@ class Service {
   void connect() {
     if (connection() != nullptr) return;
     LibraryConnection& made = connections_.emplace_back(
-        stage_, "publisher " + habits_.name + std::to_string(connections_.size() + 1),
+        stage_, "publisher " + habits_.name + std::to_string(connections_.size() + 1), habits_.vhost,
         habits_.channels.size(), habits_.heeds_blocked,
         LibraryConnection::Calls{[this](Channel& channel) { set_up(channel); },
                                  [this](Channel& channel, const Message& mail) { work(channel, mail); },
@@ -135,8 +138,9 @@ class Service {
     if (!habits_.queues_of.empty()) return frames;
     if (habits_.consumes)
       frames.push_back(topology_frame(id, method::queue_declare, {Broker::mail_queue}, durable));
-    for (const std::string exchange : {"orders", "events", "bulk"}) {
-      if (exchange != "orders" && !has_way(exchange == "events" ? Way::event : Way::bulk)) continue;
+    for (const auto& [exchange, way] : std::initializer_list<std::pair<std::string, Way>>{
+             {"orders", Way::order}, {"events", Way::event}, {"bulk", Way::bulk}, {"logs", Way::log}}) {
+      if (way != Way::order && !has_way(way)) continue;
       const std::string queue = exchange + " of " + key;
       const std::string source = habits_.has_inner_exchange ? "inner " + queue : exchange;
       frames.push_back(topology_frame(id, method::exchange_declare, {exchange, "direct"}, durable));
@@ -330,9 +334,11 @@ class Service {
   }
   PublishRecord& publish(Channel& channel, Way way) {
     LibraryConnection& own = *connection();
-    const bool is_event = way == Way::event || (way >= Way::unroutable && clock_.one_in(3));
+    const bool is_event =
+        way == Way::event || way == Way::log || (way >= Way::unroutable && clock_.one_in(3));
     const std::string exchange = way == Way::start         ? "starts"
                                  : way == Way::bulk        ? "bulk"
+                                 : way == Way::log         ? "logs"
                                  : way == Way::no_exchange ? Ledger::no_exchange
                                  : is_event                ? "events"
                                                            : "orders";
@@ -353,6 +359,7 @@ class Service {
             : Spools::yes;
     const std::string id = habits_.name + "-" + std::to_string(++last_publish_);
     const std::string payload = way == Way::bulk     ? padded(id, clock_.one_in(4) ? 2'200'000 : 1'100'000)
+                                : way == Way::log    ? padded(id, log_bytes)
                                 : clock_.one_in(5)   ? padded(id, claim_threshold_bytes + 50)
                                 : !clock_.one_in(10) ? id
                                                      : "";

@@ -14,9 +14,14 @@ namespace spooling {
 class StandbyStory {
  public:
   explicit StandbyStory(uint64_t seed) : clock(seed) {
-    ledger_.is_always = seed >= always_range_first_seed;
+    const bool is_of_guests = seed >= guests_range_first_seed;
+    ledger_.is_always = is_of_guests ? has("spool.when is always", 3) : seed >= always_range_first_seed;
     simulated_epoch_ms = &clock.now_ms;
     lockout().clear();  // it is the process's, and an earlier story may have ended with a refused login
+    if (is_of_guests) {
+      choose_guest_story();
+      return;
+    }
     choose_setting();
     choose_incidents();
     choose_services();
@@ -350,6 +355,104 @@ class StandbyStory {
     }
   }
 
+  // --- the range of guests; the rules are those of offline/standby_publishes.h ---
+
+  void choose_guest_story() {
+    if (has("an import outruns the forwarder", 30)) return plan_import();
+    choose_setting();
+    if (has("a drain meets a full share", 6)) return plan_drain_of_waiting_guests();
+    choose_incidents();
+    if (has("the guests' share is small", 2)) spool_->guest_bytes_max = clock.below(2500);
+    if (has("the spool's disk fails for a while", 4)) {
+      const uint64_t from_ms = std::min(some_moment_ms(), calm_ms_), for_ms = 1 + clock.below(1000);
+      at(from_ms, "the spool's disk fails",
+         [this, for_ms] { spool_->fails_until_ms = clock.now_ms + for_ms; });
+    }
+    has("the guests' lane is forwarded late", 4);
+    const bool has_vhosts = has("several virtual hosts", 3);
+    if (has_vhosts) has("the other virtual host is forwarded late", 2);
+    for (const char* const name : {"a", "b", "c"}) {
+      add_guests(name, has_vhosts && *name != 'a' ? "other" : "/");
+      if (*name != 'a' && clock.one_in(2)) break;
+    }
+    if (has("a publisher beside the guests only spools", 2)) add({"shop"}, 4);
+  }
+  // One in five of its messages is a claim.
+  void add_guests(const char* name, const char* vhost) {
+    Habits habits{.name = name, .channels = {Mode::plain}, .ways = {Way::event}, .vhost = vhost};
+    if (has("guests share a channel with orders", 3)) habits.ways.push_back(Way::order);
+    if (has("guests are unroutable", 8)) habits.ways.push_back(Way::unroutable);
+    if (has("guests share a connection with confirms", 4)) habits.channels.push_back(Mode::confirms);
+    habits.heeds_blocked = has("a publisher heeds connection.blocked", 2);
+    habits.is_brief = has("it closes behind its publishes", 4);
+    habits.halts = has("pauses within a publish", 5);
+    Cast& cast = add(std::move(habits), 2);
+    const Period& first = incidents_.front();
+    for (int left = 3; left > 0; --left)
+      cast.bursts_ms.push_back(first.from_ms + 40 + clock.below(first.to_ms - first.from_ms + 500));
+  }
+  Period plan_only_restart(uint64_t for_ms) {
+    constexpr uint64_t from_ms = 1000;
+    at(from_ms, "the broker restarts", [this, for_ms] { broker_.restart(for_ms); });
+    ledger_.outages.add(Clock::start_ms + from_ms, Clock::start_ms + from_ms + for_ms);
+    calm_ms_ = from_ms + for_ms;
+    return incidents_.emplace_back(Period{from_ms, calm_ms_});
+  }
+  // Rule 4.
+  void plan_drain_of_waiting_guests() {
+    constexpr uint64_t closed_within_ms = 2500;
+    spool_->guest_bytes_max = clock.below(2500);
+    const uint64_t drain_ms = plan_only_restart(5000 + clock.below(7000)).from_ms + 500 + clock.below(1000);
+    at(drain_ms, "the sidecar gets SIGTERM", [this] { sidecar_->sigterm(); });
+    ledger_.has_drain = true;
+    calm_ms_ = std::max(calm_ms_, drain_ms + drain_timeout_ms);
+    for (const char* const name : {"a", "b"}) {
+      Habits habits{.name = name, .channels = {Mode::plain}, .ways = {Way::event}};
+      add(std::move(habits), 0).bursts_ms = {drain_ms - 400, drain_ms - 200, drain_ms - clock.below(5)};
+    }
+    clock.after(drain_ms + closed_within_ms, [this, drain_ms] {
+      for (const ConnectionRecord& each : ledger_.connections())
+        clock.expect(each.began_ms >= Clock::start_ms + drain_ms || each.ended_ms != never,
+                     "a drain waits for the guests of " + each.name);
+    });
+  }
+  // Rule 2. The import goes on for longer than the outage, and is the only service with guests.
+  void plan_import() {
+    constexpr uint64_t mib = 1 << 20, pause_ms = 20;
+    const bool is_tight = has("the import fills the share", 2);
+    const bool heeds_blocked = is_tight && has("a publisher heeds connection.blocked", 2);
+    if (is_tight) spool_->guest_bytes_max = mib;
+    speed_ = {2 * pause_ms, 1};
+    const Period outage = plan_only_restart(is_tight ? 1000 : 200);
+    calm_ms_ += 4000;
+    Cast& cast = add({.name = "import",
+                      .channels = {Mode::plain},
+                      .ways = {Way::log},
+                      .burst_max = 1,
+                      .heeds_blocked = heeds_blocked},
+                     0);
+    for (uint64_t time_ms = outage.from_ms + 50; time_ms < calm_ms_; time_ms += pause_ms)
+      cast.bursts_ms.push_back(time_ms);
+    const auto bytes_max = std::make_shared<uint64_t>(UINT64_MAX);
+    clock.after(outage.to_ms - 1, [this, is_tight, heeds_blocked] {
+      const ConnectionRecord& import = ledger_.connections().back();
+      clock.expect(import.is_blocked == heeds_blocked, "an import without room is not told so");
+      clock.expect(
+          !is_tight || (import.guest_bytes > mib / 2 && import.guest_bytes < mib / 9 * 8 + log_bytes / 8),
+          "an import takes too little of the share, or leaves the others too little");
+    });
+    on_login_ = [this, bytes_max] {
+      constexpr uint64_t rejoining_bytes = 8 * log_bytes;
+      *bytes_max = ledger_.connections().back().guest_bytes + spool_->guest_lane("/").bytes() + 4 * mib +
+                   rejoining_bytes;
+    };
+    clock.after(calm_ms_ + recovery_ms, [this, bytes_max] {
+      clock.expect(ledger_.connections().size() == 1, "an import loses its connection");
+      clock.expect(ledger_.connections().back().guest_bytes <= *bytes_max,
+                   "an import follows its guests without end");
+    });
+  }
+
   // --- playing ---
 
   std::shared_ptr<const config::Config> load() const {
@@ -365,7 +468,8 @@ class StandbyStory {
             "routes:\n"
             "- {{ name: orders, match: {{ exchange: orders }}, durability: spool }}\n"
             "- {{ name: bulk, match: {{ exchange: bulk }}, durability: spool, claim_check: {{ enabled: false "
-            "}} }}\n",
+            "}} }}\n"
+            "- {{ name: logs, match: {{ exchange: logs }}, claim_check: {{ enabled: false }} }}\n",
             heartbeat_s_, connect_timeout_ms, drain_timeout_ms, ledger_.is_always ? ", when: always" : "",
             claim_threshold_bytes) +
             (has_starts
@@ -388,7 +492,10 @@ class StandbyStory {
     broker_.on_taken_back = [this](const Message& mail, const Broker::Peer&, bool) {
       ledger_.acks.erase(mail.id());
     };
-    broker_.on_login = [this](const Broker::Peer& peer) { on_login(peer); };
+    broker_.on_login = [this](const Broker::Peer& peer) {
+      on_login(peer);
+      on_login_();
+    };
     broker_.on_confirm_lost = [](const Message&) {};  // the ledger asks the message's link
     ledger_.was_drain_out_of_time = [this](uint64_t at_ms) { return sidecar_->was_out_of_time(at_ms); };
   }
@@ -398,6 +505,9 @@ class StandbyStory {
     clock.note(traits);
     connect_checks();
     spool_->on_new_lane = [this](MemorySpool::Lane& lane) {
+      lane.record.is_late =
+          (lane.record.is_for_guests && trait_names.contains("the guests' lane is forwarded late")) ||
+          (lane.record.vhost != "/" && trait_names.contains("the other virtual host is forwarded late"));
       forwarders_.emplace_back(clock, broker_, topology_, *spool_, lane, ledger_, speed_);
     };
     sidecar_.emplace(clock, broker_, std::vector<std::shared_ptr<ClaimStore>>{store_}, load(), 0, nullptr,
@@ -458,6 +568,7 @@ class StandbyStory {
   std::vector<Period> incidents_;
   std::list<Cast> casts_;
   std::vector<uint64_t> mail_ms_;
+  std::function<void()> on_login_ = [] {};
   uint64_t calm_ms_ = 0, heartbeat_s_ = 30;
   uint64_t link_is_full_until_ms_ = 0;  // by the clock
 };
