@@ -2,10 +2,9 @@
 
 import pytest
 
-from support import amqp
-from support.backlog import NO_BROKER, bodies, config_for, numbered, state, wait_for
+from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, numbered, speed_up, state, wait_for
 from support.bellhop import Bellhop, run_cli
-from support.publishing import KIB, pattern
+from support.publishing import KIB, count, pattern
 from support.rabbitmq import wait_until
 
 
@@ -46,19 +45,85 @@ def test_a_publish_with_confirms_is_still_nacked(it):
     assert state(it.daemon)["waiting"] == 0
 
 
-def test_later_publishes_follow_until_the_backlog_has_gone(spooling):
-    it = during_outage(spooling({"spool": {"drain_rate": 20}}))
-    up, sent = it.publisher(confirm=False), numbered(40)
-    for body in sent[:30]:
+def consumed(it, queue, number):
+    it.direct.call("basic.consume", queue=queue, no_ack=True)
+    return [it.direct.expect("basic.deliver").body for _ in range(number)]
+
+
+def test_later_publishes_follow_until_the_backlog_has_gone(it):
+    up, sent = it.publisher(confirm=False), numbered(3000)
+    for body in sent[:2000]:
         up.channel.publish("", it.plain, body)
-    wait_for(it.daemon, waiting=30)
+    wait_for(it.daemon, waiting=2000)
+    it.broker_returns(wait=False)
+    for body in sent[2000:2500]:
+        up.channel.publish("", it.plain, body)
     it.broker_returns()
-    for body in sent[30:]:
+    for body in sent[2500:]:
         up.channel.publish("", it.plain, body)
-    assert [each.body for each in it.take(40, it.plain)] == sent
+    assert consumed(it, it.plain, 3000) == sent
     wait_for(it.daemon, waiting=0)
     up.channel.publish("", "no such queue", b"returned", mandatory=True)
     assert up.channel.expect("basic.return").body == b"returned"
+
+
+@pytest.mark.parametrize("when", ["outage", "always"])
+def test_the_drain_rate_limits_orders_but_no_guests(spooling, when):
+    it = during_outage(spooling({"spool": {"drain_rate": 1, "when": when}}))
+    up, orders = it.publisher(confirm=False), it.publisher()
+    hold_up_lane(orders.channel, it.queue)
+    for body in numbered(500):
+        up.channel.publish("", it.plain, body)
+    wait_for(it.daemon, waiting=600)
+    it.broker_returns()
+    assert consumed(it, it.plain, 500) == numbered(500)
+    assert count(it.direct, it.queue) < 100
+    speed_up(it.daemon)
+    wait_for(it.daemon, waiting=0)
+
+
+def test_an_order_waits_for_no_guest(spooling):
+    """At this rate, an order behind the guests would wait for longer than the test does."""
+    it = during_outage(spooling({"spool": {"drain_rate": 1}}))
+    up, orders = it.publisher(confirm=False), it.publisher()
+    for body in numbered(500):
+        up.channel.publish("", it.plain, body)
+    wait_for(it.daemon, waiting=500)
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
+    it.broker_returns()
+    assert it.take(1)[0].body == b"order"
+
+
+def test_unwanted_guests_leave_a_late_subscriber_its_orders(spooling, name):
+    it, late = during_outage(spooling({"spool": {"max_bytes": "1MiB"}})), name("spooled") + ".late"
+    logs, orders, sent = it.publisher(confirm=False), it.publisher(), [pattern(40 * KIB + n) for n in range(5)]
+    for _ in range(9):
+        logs.channel.publish("", "nobody listens", pattern(50 * KIB))
+    for body in sent[:2]:
+        orders.channel.publish("", late, body)
+    orders.channel.publish("", it.queue, b"its confirm follows the returns")
+    wait_for(it.daemon, waiting=12)
+    it.broker_returns()
+    wait_for(it.daemon, waiting=11, forwarded=1)
+    wait_until(lambda: not state(it.daemon)["vhosts"][0].get("obstacle"), 10, "a status that blames no outage")
+    for body in sent[2:]:
+        orders.channel.publish("", late, body)
+    assert set(orders.channel.confirms(6).values()) == {"ack"}
+    it.direct.declare(late, durable=True)
+    assert [each.body for each in it.take(5, late)] == sent
+
+
+def test_a_stop_does_not_wait_for_an_unroutable_mandatory_guest(spooling):
+    it = during_outage(spooling({"limits": {"drain_timeout": "10m"}}))
+    up = it.publisher(confirm=False)
+    up.channel.publish("", "no such queue", b"event", mandatory=True)
+    up.client.close()
+    it.broker_returns()
+    it.daemon.wait_log("broker does not take a spooled message")
+    it.daemon.sigterm()
+    assert it.daemon.wait(60) == 0
+    it.daemon.wait_log("messages stay in the spool until the next start")
 
 
 def test_later_publishes_follow_those_that_wait_for_their_queue(it, name):
@@ -75,33 +140,82 @@ def test_later_publishes_follow_those_that_wait_for_their_queue(it, name):
     assert [each.body for each in it.take(3, late)] == numbered(3)
 
 
-def flood(it):
-    """Returns the text with which the connection ends."""
+def flood(it, sent):
+    """Returns when the client is blocked. bellhop reads 4 MiB beyond that."""
     up = it.publisher(confirm=False)
-    with pytest.raises(amqp.ConnectionClosed, match="320") as closed:
-        for _ in range(30):
-            up.channel.publish("", it.plain, pattern(50 * KIB))
-            up.channel.call("basic.qos", prefetch_count=1)
-    up.client.abort()
-    return str(closed.value)
+    for body in sent:
+        up.channel.publish("", it.plain, body)
+    assert "no room" in up.client.expect("connection.blocked").reason
+    return up
 
 
-def test_a_flood_leaves_half_of_the_spool_to_the_orders_even_after_a_restart(spooling):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}}))
-    assert "half of spool.max_bytes" in flood(it)
-    wait_until(lambda: drops(it) == 1, what="the drop of the publish that found no room")
-    it.daemon.wait_log("publish dropped.*half of spool.max_bytes")
-    it.daemon.kill()
-    it.daemon.start()
-    flood(it)
-    assert state(it.daemon)["waiting"] == 10
+@pytest.fixture
+def small(spooling):
+    return during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"drain_timeout": "10m"}}))
+
+
+ROWS = [b"%d" % number + pattern(50 * KIB) for number in range(30)]
+
+
+def test_a_flood_is_blocked_loses_nothing_and_leaves_room_for_others(small):
+    it = small
+    up = flood(it, ROWS)
+    wait_for(it.daemon, waiting=9)
+    it.daemon.wait_log("publishes without confirms wait.*half of spool.max_bytes")
+    it.publisher(confirm=False).channel.publish("", it.plain, b"reading")
     orders = it.publisher()
     for _ in range(7):
         orders.channel.publish("", it.queue, pattern(50 * KIB))
     assert set(orders.channel.confirms(7).values()) == {"ack"}
+    wait_for(it.daemon, waiting=17)
     it.broker_returns()
+    up.client.expect("connection.unblocked")
+    assert consumed(it, it.plain, 31) == [*ROWS[:9], b"reading", *ROWS[9:]]
     wait_for(it.daemon, waiting=0)
-    assert (len(bodies(it.direct, it.plain)), len(bodies(it.direct, it.queue))) == (10, 7)
+    assert (len(bodies(it.direct, it.queue)), drops(it)) == (7, 0)
+
+
+def test_the_share_is_still_full_after_a_restart(small):
+    before = flood(small, ROWS[:10])
+    wait_for(small.daemon, waiting=9)
+    small.daemon.kill()
+    before.client.abort()
+    small.daemon.start()
+    after = flood(small, ROWS[9:11])
+    wait_for(small.daemon, waiting=10)
+    small.broker_returns()
+    after.client.expect("connection.unblocked")
+    assert consumed(small, small.plain, 11) == ROWS[:11]
+
+
+def test_a_larger_spool_unblocks_a_flood(small):
+    up = flood(small, ROWS)
+    small.daemon.reconfigure(spool={"max_bytes": "8MiB"})
+    up.client.expect("connection.unblocked")
+    wait_for(small.daemon, waiting=30)
+
+
+@pytest.mark.parametrize("leave", ["close", "abort"])
+def test_the_guests_of_a_blocked_client_outlast_it(small, leave):
+    up = flood(small, ROWS)
+    if leave == "close":
+        up.client.send(0, "connection.close", reply_code=200)
+    up.client.abort()
+    wait_for(small.daemon, waiting=10)  # it no longer leaves room for others
+    small.broker_returns()
+    assert consumed(small, small.plain, 30) == ROWS
+
+
+def test_a_stop_closes_a_blocked_client_and_spools_what_fits(small):
+    it = small
+    up = flood(it, ROWS[:10])
+    wait_for(it.daemon, waiting=9)
+    it.daemon.sigterm()
+    assert it.daemon.wait(60) == 0
+    assert "half of spool.max_bytes" in up.client.expect_close(320).reply_text
+    it.broker_returns(wait=False)
+    it.daemon.start()
+    assert consumed(it, it.plain, 10) == ROWS[:10]
 
 
 def test_many_declarations_cost_another_service_no_confirm(spooling):
