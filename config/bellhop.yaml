@@ -153,8 +153,8 @@ pipelines:
     timeout: off                    # default
     on_timeout: close_channel       # default
     text_headers: false             # default
-    advance: publish                # default: a step is done when its worker publishes to bellhop.next;
-                                    # ack: when it acknowledges; reply: when it publishes to the reply_to
+    advance: publish                # required here or on the steps. A step is done when its worker publishes to
+                                    # bellhop.next; ack: when it acknowledges; reply: when it publishes to the reply_to
     undo: false                     # default; true: if a later step fails permanently, the worker of queue
                                     # P.s.undo undoes step s, and the run ends in queue P.failed
     declare: true                   # default: false; exchange, queues and bindings are declared with the

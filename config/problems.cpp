@@ -89,19 +89,23 @@ void Problems::List::add(Problem problem) {
     ++dropped;
 }
 
+// The further lines of a text become entries of their own, because logs and reports take one line at a time.
 std::vector<std::string> Problems::List::lines(const Problems& all, const std::string& file,
                                                const char* what) const {
   std::vector<Problem> sorted = found;
   std::stable_sort(sorted.begin(), sorted.end(),
                    [](const Problem& a, const Problem& b) { return a.place < b.place; });
   std::vector<std::string> out;
+  size_t shown_count = 0;
   for (const Problem& problem : sorted) {
-    if (out.size() == shown_max) {
+    if (shown_count++ == shown_max) {
       out.push_back(file + ": " + std::to_string(sorted.size() + dropped - shown_max) + " more " + what +
                     " are not shown");
       break;
     }
-    out.push_back(all.shown(problem.place, file) + ": " + problem.key + ": " + problem.text);
+    std::string_view text = problem.text;
+    out.push_back(all.shown(problem.place, file) + ": " + problem.key + ": " + std::string(take_line(text)));
+    while (!text.empty()) out.emplace_back(take_line(text));
   }
   return out;
 }

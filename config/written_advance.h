@@ -1,5 +1,5 @@
-// Tells a step's default `advance: publish` from one that the file asks for. Only the default may be a
-// mistake.
+// Tells a last step without `advance`, which behaves like `publish`, from a step whose file asks for that.
+// Only the worker of the second kind ends runs on purpose.
 #pragma once
 
 #include <optional>

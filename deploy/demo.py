@@ -40,6 +40,7 @@ pipelines:
   fulfilment:
     declare: true
     retry: [1s, 1m]
+    advance: publish
     steps: [{{ name: validate, advance: ack }}, {later_steps}]
 routes:
   - name: orders

@@ -42,8 +42,8 @@
 // - `spool.vhosts[].refusals` lists up to 64 refusals for which spooled messages wait, each with `exchange`,
 //   `cause` and `reason`.
 // - `losses` lists the work that was recently lost. Each entry has `kind`, `queue`, `count` and `latest`,
-//   which is the time of the latest loss. Dropped publishes also have the count `without_confirms`, ended
-//   runs have `has_published`, and rejected runs have `dead_letter_exchange` if bellhop knows that exchange.
+//   which is the time of the latest loss. Dropped publishes also have the count `without_confirms`, and
+//   rejected runs have `dead_letter_exchange` if bellhop knows that exchange.
 //
 // Waits:
 // - `waits_for` lists the steps and stores that waiting deliveries need, and that the configuration lacks.

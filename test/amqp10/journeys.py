@@ -34,7 +34,8 @@ class Course:
                        "http": {"enabled": True, "publish": ["#", ""], "consume": ["#"]}}
         if steps:
             keys = [{"name": each, **STEPS[step]} for each, step in zip(names, [*steps, "ack"])]
-            self.config["pipelines"] = {self.name: {"steps": keys, "retry": [delay], "declare": declare}}
+            self.config["pipelines"] = {self.name: {"advance": "publish",
+                                                    "steps": keys, "retry": [delay], "declare": declare}}
             self.config["routes"] = [{"name": "all", "match": {"exchange": "orders"}, "slip": {"pipeline": self.name},
                                       **(route or {})}]
         else:

@@ -26,7 +26,7 @@ def test_a_worker_that_ignores_outcomes_loses_no_result(site, bellhop, which):
 
 def test_a_hop_has_it_too(site, begin, bellhop):
     line = slips.Line(site.direct, site.name("line"), "a", "b")
-    daemon = bellhop({"pipelines": {line.name: {"steps": ["a", "b"]}}})
+    daemon = bellhop({"pipelines": {line.name: {"advance": "publish", "steps": ["a", "b"]}}})
     site.put(line.queue("a"), b"order", headers=slips.declared("ab"))
     session = begin(daemon)
     job, results = session.receiver(at(line.queue("a")), credit=1).receive(), session.sender("/exchanges/bellhop.next")

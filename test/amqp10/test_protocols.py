@@ -92,7 +92,7 @@ def test_a_pipeline_whose_steps_speak_all_three(site, sidecar):
     line = slips.Line(site.direct, site.name("line"), "check", "render", "stamp", "sign", "mail")
     steps = [{"name": step, "advance": advance}
              for step, advance in zip(line.steps, ("ack", "reply", "ack", "reply", "ack"))]
-    clients = sidecar(pipelines={line.name: {"steps": steps}},
+    clients = sidecar(pipelines={line.name: {"advance": "publish", "steps": steps}},
                       routes=[{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}])
     session, channel = clients.session, clients.channel
     # RabbitMQ 4.3 closes the connection of a 0-9-1 consumer at an application property that is a UUID.

@@ -111,7 +111,7 @@ def test_a_library_serves_a_pipeline_with_20_mib(site, library, bellhop, which):
     line = slips.Line(site.direct, site.name("line"), "check", "render", "mail")
     steps = [{"name": "check", "advance": "ack"}, {"name": "render", "advance": "reply"}, "mail"]
     program = library(which, bellhop(with_tcp({
-        "pipelines": {line.name: {"steps": steps, "retry": ["50ms"]}},
+        "pipelines": {line.name: {"advance": "publish", "steps": steps, "retry": ["50ms"]}},
         "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}]})))
     site.put(line.queue("check"), claim(MISSING))
     program.sender("shop", "/exchanges/orders/new")

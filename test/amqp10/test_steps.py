@@ -26,7 +26,8 @@ class Shop:
         line = slips.Line(site.direct, site.name("line"), *names, *undos, *["failed"] * bool(undos))
         self.name, self.queue = line.name, line.queue
         self.daemon = bellhop({
-            "pipelines": {line.name: {"steps": [{"name": name, **step} for name, step in zip(names, steps)], **keys}},
+            "pipelines": {line.name: {"advance": "publish",
+                                      "steps": [{"name": name, **step} for name, step in zip(names, steps)], **keys}},
             "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}]})
         self.session = begin(self.daemon)
 

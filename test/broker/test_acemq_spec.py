@@ -67,7 +67,8 @@ def test_claim_001_002_frames_and_files(site, bellhop):
 def declared_line(site, bellhop, **config):
     name = site.name("p")
     daemon = bellhop({"broker": {"url": f"{site.node.url}/{site.vhost}", "username": "guest", "password": "guest"},
-                      "pipelines": {name: {"declare": True, "envelope": "acemq", "steps": ["a", "b", "c"]}}, **config})
+                      "pipelines": {name: {"advance": "publish",
+                                           "declare": True, "envelope": "acemq", "steps": ["a", "b", "c"]}}, **config})
     daemon.wait_log("pipelines declared", TIMEOUT_S)
     return name, daemon
 

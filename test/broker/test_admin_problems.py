@@ -101,7 +101,8 @@ def test_a_step_that_the_broker_does_not_count_is_no_alarm(bellhop, site, browse
     for queue in "roles.ours", "roles.ours.dlq":
         site.direct.declare(queue, durable=True)
     site.put("roles.ours.dlq", b"dead")
-    daemon = bellhop({"broker": broker_of(site), "pipelines": {"roles": {"steps": ["ours", "theirs"]}}})
+    daemon = bellhop({"broker": broker_of(site), "pipelines": {"roles": {"advance": "publish",
+                                                                         "steps": ["ours", "theirs"]}}})
     with forwarded(daemon.admin_socket) as url:
         browser.open(url)
         marks = browser.wait("[...document.querySelectorAll('.step .pill')]"

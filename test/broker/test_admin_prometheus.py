@@ -25,7 +25,7 @@ from support.wait_clients import two_waiting_publishers
 from support.wait_times import reasons
 
 CONFIG = {
-    "pipelines": {"fulfilment": {"steps": ["validate", "dispatch"]}},
+    "pipelines": {"fulfilment": {"advance": "publish", "steps": ["validate", "dispatch"]}},
     "routes": [{"name": 'a "quoted" \\ name', "match": {"exchange": "orders"}}, {"name": "audit", "match": {"exchange": "audit"}}],
 }
 WAIT_PANELS = {"publish": "Sessions whose publishes wait", "delivery": "Sessions whose deliveries wait"}

@@ -34,7 +34,7 @@ def reload(daemon, **sections):
 
 
 def sized(steps, routes):
-    return {"pipelines": {"p0": {"steps": [f"s{i}" for i in range(steps)]}},
+    return {"pipelines": {"p0": {"advance": "publish", "steps": [f"s{i}" for i in range(steps)]}},
             "routes": [{"name": f"r{i}", "match": {"routing_key": f"k{i}"}} for i in range(routes)]}
 
 

@@ -11,7 +11,7 @@ def test_status_advises_only_a_peek_that_works(site, bellhop, name):
     pipeline, user = name("shop"), name("user")
     own, other = f"{pipeline}.pick.parked", f"{pipeline}.pack.parked"
     daemon = bellhop({"broker": {"url": f"{site.node.url}/{site.vhost}", "username": user, "password": "secret"},
-                      "pipelines": {pipeline: {"declare": True, "steps": ["pick", "pack"]}},
+                      "pipelines": {pipeline: {"advance": "publish", "declare": True, "steps": ["pick", "pack"]}},
                       "role": {"serves": [f"{pipeline}.pick"]}}, start=False)
     printed = run_cli("topology", "--permissions", "--config", daemon.config_path).stdout
     configure, write, read = [line.split("\t")[1] for line in printed.splitlines()]

@@ -112,7 +112,7 @@ def test_what_replaces_a_workers_input_goes_to_the_broker(always, broker, line, 
     step = {"name": "a", "advance": "reply" if way == "reply" else "publish" if "hop" in way else "ack"}
     if way == "failure's copy":
         step["fails_to"] = [{"exchange": "", "routing_key": "files.#"}]
-    it = always({"pipelines": {line.name: {"steps": [step, "b"]}}, "routes": [ALL]})
+    it = always({"pipelines": {line.name: {"advance": "publish", "steps": [step, "b"]}}, "routes": [ALL]})
     side = Side(broker, line.queue("side"))
     body = LARGE if way in ("resend", "failure's copy") else b"input"
     it.up.publish(line.name, "a", body, headers=slips.declared(line.steps), message_id="m")

@@ -26,7 +26,8 @@ def pipeline(broker, name):
 
 
 def config(pipeline, declare=True, broker=LOGIN, **more):
-    return {"broker": broker, "pipelines": {pipeline: {"steps": ["one", "two"], "declare": declare, **more}}}
+    return {"broker": broker, "pipelines": {pipeline: {"advance": "publish",
+                                                       "steps": ["one", "two"], "declare": declare, **more}}}
 
 
 def dead_letter(queue):

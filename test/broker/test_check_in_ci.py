@@ -13,7 +13,7 @@ from support.documents import ROOT
 ROUTES = """\
 pipelines:
   fulfilment: { steps: [{ name: reserve, undo: true }, dispatch], advance: ack, retry: [1s, 1m] }
-  refund: { steps: [check, pay] }
+  refund: { steps: [check, pay], advance: publish }
 routes:
   - { name: refunds, match: { exchange: orders, routing_key: order.*.refund }, slip: { pipeline: refund } }
   - { name: orders, match: { exchange: orders, routing_key: "order.#" }, slip: { pipeline: fulfilment } }
@@ -152,7 +152,7 @@ def test_without_secrets_the_rest_is_still_checked(check, text):
 
 def test_a_shared_file_is_checked_alone(check):
     needs = ROUTES + "  - { name: scans, durability: spool, claim_check: { store: scans } }\n"
-    code, said = check("--shared --strict", needs.replace("advance: ack", "track: true"))
+    code, said = check("--shared --strict", needs.replace("advance: ack", "advance: ack, track: true"))
     assert code == 0 and "'scans' matches every publish" in said and "broker  " not in said, said
     for text, words in [(HOST + ROUTES, "new.yaml:1:1: broker: unknown key"),
                         (ROUTES.replace("pay", "'${HOME}'"), "only in the main file"), ("", "is empty")]:
@@ -252,7 +252,8 @@ def test_the_graph_has_routes_steps_undos_and_dead_letters(check):
 
 
 def test_new_runs_pass_a_retired_step_by(check):
-    text = "pipelines: { p: { declare: true, steps: [a, { name: old, retired: true, undo: true }, b] } }"
+    steps = "[a, { name: old, retired: true, undo: true }, b]"
+    text = f"pipelines: {{ p: {{ declare: true, advance: publish, steps: {steps} }} }}"
     assert {("a", "publish", "b"), ("old, retired", "publish", "b"), ("b", "fails", "p.b.dlq")} < arrows_of(
         check("--graph --shared", text)[1])
 

@@ -34,7 +34,8 @@ def test_a_delay_loop_needs_a_dead_letter_exchange(site, file_with, kind):
     for word, exchange in (("named", "amq.direct"), ("default", "")):
         queue = site.queue(kind, word, **{"x-dead-letter-exchange": exchange})
         steps.append({"name": word, "queue": queue, "own_retries": "dead_letter"})
-    [line] = dropping_lines(file_with(pipelines={site.name("line"): {"declare": True, "steps": steps}}))
+    [line] = dropping_lines(file_with(pipelines={site.name("line"): {"advance": "publish",
+                                                                     "declare": True, "steps": steps}}))
     assert f"queue {bare}: no x-dead-letter-exchange, but step 'bare'" in line
 
 
@@ -46,7 +47,7 @@ def test_a_queue_that_bellhop_will_declare_is_judged_by_the_file(site, file_with
 
 def test_a_timeout_beyond_the_brokers_is_a_warning(file_with):
     steps = ["slow", {"name": "just", "timeout": "30m"}, {"name": "never", "timeout": "off"}]
-    done = run_cli("check", file_with(pipelines={"line": {"timeout": "31m", "steps": steps}},
+    done = run_cli("check", file_with(pipelines={"line": {"advance": "publish", "timeout": "31m", "steps": steps}},
                                       queues=[{"match": "jobs.#", "timeout": "2h"}, {"match": "a", "timeout": "30m"}]))
     assert done.returncode == 0, done
     step, queues = (line for line in done.stdout.splitlines() if "consumer_timeout" in line)

@@ -43,7 +43,7 @@ def doctor(tmp_path):
 def test_all_is_tried_and_nothing_is_left(doctor, config, place, rabbit, module_vhost):
     config["listen"].append({"tcp": "127.0.0.1:0", "anonymous": True})
     config |= {"spool": {"path": f"{place}/spool", "max_bytes": "1MiB"},
-               "pipelines": {"line": {"steps": ["a", "b"], "declare": True, "track": True}}}
+               "pipelines": {"line": {"advance": "publish", "steps": ["a", "b"], "declare": True, "track": True}}}
     before = sorted(place.rglob("*"))
     assert {check for check, result in doctor(config, 0) if result == "ok"} == {
         "config", "broker", "login", "permissions", "store", "socket", "spool"}

@@ -8,7 +8,7 @@ from support.bellhop import Bellhop, run_cli
 def test_one_line_leads_to_the_policies_of_all_virtual_hosts(rabbit, module_vhost, tmp_path):
     config = Bellhop({"broker": {"url": rabbit.url, "username": "guest", "password": "guest",
                                  "vhosts": ["/", module_vhost]},
-                      "pipelines": {"line": {"steps": ["a", "b"], "declare": True}}},
+                      "pipelines": {"line": {"advance": "publish", "steps": ["a", "b"], "declare": True}}},
                      folder=tmp_path, start=False).config_path
     lines = run_cli("doctor", "-c", config, timeout=120).stdout.splitlines()
     [line] = [each for each in lines if "polic" in each.replace(str(tmp_path), "")]

@@ -163,7 +163,7 @@ def test_the_client_is_offered_one_channel_less_and_the_brokers_frame_size(bellh
 def test_bellhops_own_channel_is_opened_beside_the_clients(bellhop, rabbit, name):
     """A client that takes all channels it was offered still lets bellhop send a message of its own (a hop)."""
     exchange = name("line")
-    daemon = bellhop({**OWN, "pipelines": {exchange: {"steps": ["a", "b"], "declare": True}}})
+    daemon = bellhop({**OWN, "pipelines": {exchange: {"advance": "publish", "steps": ["a", "b"], "declare": True}}})
     daemon.wait_log("pipelines declared")
     client = amqp.connect(daemon.socket, channel_max=2)
     client.channel(1)

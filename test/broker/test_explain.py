@@ -20,7 +20,7 @@ pipelines:
     advance: ack
     retry: [1s, 1m, 10m]
     steps: [validate, { name: reserve, undo: true }, { name: dispatch, advance: reply }]
-  refund: { steps: [check, pay] }
+  refund: { steps: [check, pay], advance: publish }
 queues:
   - { match: "mail.*", retry: [5s], on_crash: requeue }
 routes:
@@ -132,7 +132,7 @@ def random_pipeline(draw):
     advances = ["ack", "reply", "publish"]
     steps = [{"name": step, **some(draw, advance=draw.choice(advances), retry=random_retries(draw), undo=True),
               "retired": step == "s1" and draw.random() < 0.3} for step in STEPS]
-    return {"declare": True, "steps": steps, **some(draw, advance=draw.choice(advances), retry=random_retries(draw))}
+    return {"declare": True, "steps": steps, "advance": draw.choice(advances), **some(draw, retry=random_retries(draw))}
 
 
 def random_route(draw, route, name, pipelines):

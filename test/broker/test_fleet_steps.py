@@ -202,7 +202,7 @@ def test_a_file_with_the_step_on_this_queue_wins_over_a_plan_that_names_another(
 def test_the_plan_decides_although_only_another_pipeline_fits_the_slip(fleet, name):
     line = fleet({"queue": name("scans")}, {})
     late = line.sidecar(pipelines={line.name: {**line.pipeline, "steps": line.steps[:1]},
-                                   name("other"): {"steps": ["a", "b"]}})
+                                   name("other"): {"advance": "publish", "steps": ["a", "b"]}})
     line.start(b"order")
     worker = line.worker(late)
     finish(worker, worker.deliver())

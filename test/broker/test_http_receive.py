@@ -213,7 +213,7 @@ def test_a_result_goes_to_the_next_step_and_settles_its_input(door, broker, name
 
 def test_a_result_that_nobody_takes_leaves_the_lease(door, broker, name):
     line = slips.Line(broker.channel(), name("line"), "one")
-    door = door({"pipelines": {line.name: {"steps": ["one", "gone"], "declare": False}}})
+    door = door({"pipelines": {line.name: {"advance": "publish", "steps": ["one", "gone"], "declare": False}}})
     door.direct.publish(line.name, "one", b"input", headers=slips.declared(["one", "gone"], 0))
     message = receive(door, queue=line.queue("one"))
     answer = settle(door, message, "next", b"result")

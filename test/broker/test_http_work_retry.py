@@ -113,15 +113,14 @@ def test_keep_headers_keeps_content_type_and_encoding(http_shop, options, conten
     assert (properties.get("content_type"), properties.get("content_encoding")) == (content_type, encoding)
 
 
-def test_receive_says_that_it_stops_the_run_and_what_it_did_not_get(http_shop):
+def test_receive_says_that_it_ends_the_run_and_what_it_did_not_get(http_shop):
     shop = http_shop({"name": "one", "payload": "none"}, "two")
     shop.direct.declare(shop.queue("one.parked"), durable=True)  # receive may end before the park has declared it
     shop.start()
     done = run_cli("receive", shop.queue("one"), "--socket", shop.door.address, "--wait", "25s")
     assert (done.returncode, done.stdout) == (0, "")
-    assert "stops the run" in done.stderr and "step 'two' will not get" in done.stderr
+    assert "ends the run" in done.stderr and "step 'two' will not get" in done.stderr
     assert "`payload: none`" in done.stderr and "5 bytes" in done.stderr
-    shop.wait_count("one.parked", 1)
     shop.assert_all_settled()
 
 

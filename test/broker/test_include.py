@@ -16,6 +16,7 @@ SHARED = """\
 pipelines:
   line:
     steps: [a, b]
+    advance: publish
 routes:
   - { name: orders, match: { exchange: orders }, slip: { pipeline: line } }
 """
@@ -62,7 +63,7 @@ def reload(daemon):
 
 
 def line(**keys):
-    return json.dumps({"pipelines": {"line": {"steps": ["a", "b"], **keys}}})
+    return json.dumps({"pipelines": {"line": {"advance": "publish", "steps": ["a", "b"], **keys}}})
 
 
 def test_a_run_goes_through_two_services_that_share_a_file(fleet, tmp_path):
@@ -92,19 +93,19 @@ def test_routes_and_queues_follow_those_of_the_main_file_in_the_order_of_the_lis
 @pytest.mark.parametrize("key", ["include: [main.yaml]", "broker: {}", "stores: {}", "service: other"])
 def test_it_has_no_other_sections(check, key):
     said = errors(check(SHARED + key))
-    assert re.search(rf"shared.yaml:6:1: {key.partition(':')[0]}: .*allowed: pipelines, routes, queues", said), said
+    assert re.search(rf"shared.yaml:7:1: {key.partition(':')[0]}: .*allowed: pipelines, routes, queues", said), said
 
 
 @pytest.mark.parametrize("value", ["${WORD}", "${file:FOLDER/secret}", "a${NONE:-b}", r"\x24{WORD}"])
 def test_it_cannot_read_the_secrets_of_a_service(check, tmp_path, value):
     (tmp_path / "secret").write_text("hunter2")
     done = check(SHARED + f'  - {{ name: "{value.replace("FOLDER", str(tmp_path))}" }}')
-    assert re.search(r"shared.yaml:6:\d+: .*only in the main file", errors(done))
+    assert re.search(r"shared.yaml:7:\d+: .*only in the main file", errors(done))
     assert "hunter2" not in done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("again, name, number", [
-    ("pipelines: { line: { steps: [x] } }", "line", 2), ("routes: [{ name: orders }]", "orders", 5)])
+    ("pipelines: { line: { steps: [x] } }", "line", 2), ("routes: [{ name: orders }]", "orders", 6)])
 def test_a_name_that_is_defined_twice_is_an_error_with_both_places(check, tmp_path, again, name, number):
     assert re.search(rf"shared.yaml:{number}:.*'{name}'.*main.yaml:3:", errors(check(SHARED, again)))
     (tmp_path / "other.yaml").write_text(again)

@@ -109,7 +109,8 @@ def test_the_advised_policies_outrank_a_catch_all_and_not_one_another(bellhop, s
     site.direct.declare("p.theirs", durable=True, arguments={"x-queue-type": "quorum"})
     site.direct.declare("p.a.parked", durable=True, arguments=UNLIMITED)
     steps = [{"name": "a", "retry": ["1h"], "undo": True}, "theirs"]
-    daemon = bellhop({"broker": broker_of(site), "pipelines": {"p": {"steps": steps, "declare": True}}})
+    daemon = bellhop({"broker": broker_of(site), "pipelines": {"p": {"advance": "publish",
+                                                                     "steps": steps, "declare": True}}})
     daemon.wait_log("pipelines declared .*refused=0", TIMEOUT_S)
     commands = commands_in(cli(daemon, "check", "--broker", code=1).stdout)
     assert commands_in("\n".join(text for _, text in doctor(daemon, "policy"))) == commands[1:]

@@ -40,58 +40,30 @@ def status_text(daemon):
     return done.stdout
 
 
-def test_plain_acks_that_end_runs_name_the_step_and_the_key(bellhop, site):
+def test_runs_that_end_where_the_sidecars_pipeline_does_name_the_step_and_the_key(bellhop, site):
     line = Tracked(site, bellhop, "a", "b")
     for _ in range(4):
         line.start()
     finished = line.hop("a")
     line.channel.ack(line.take("b").delivery_tag)
+    pipeline = line.config["pipelines"][line.name]
+    line.daemon.reconfigure(pipelines={line.name: {"steps": ["a"], "track": True}})
     ended = [line.take("a") for _ in range(3)]
     line.channel.ack(ended[-1].delivery_tag, multiple=True)
 
     problem = loss(line.daemon, "runs ended", 3)
-    assert problem["subject"] == line.queue("a") and "advance: ack" not in problem["details"][0]  # its worker publishes
+    assert problem["subject"] == line.queue("a") and "`advance`" in problem["details"][0]
     assert status_text(line.daemon).startswith("ready\n") and status_of(line.daemon)["ready"]
-    assert problem["command"] == f"bellhop runs --ended --pipeline {line.name}"
     line.wait_written(9)
     assert set(line.runs("--ended")) == set(map(run_of, ended)) and finished in line.runs()
     assert line.runs("--failed") == {} and line.cli("runs", finished, "--ended").returncode == 2
 
-    pipeline = line.config["pipelines"][line.name]
     line.daemon.reconfigure(pipelines={line.name: {**pipeline, "advance": "ack"}})
-    assert "`advance: ack` now" in loss(line.daemon, "runs ended", 3)["details"][0]
+    problem = loss(line.daemon, "runs ended", 3)
+    assert "`advance: ack` now" in problem["details"][0]
+    assert problem["command"] == f"bellhop runs --ended --pipeline {line.name}"
     line.daemon.reconfigure(pipelines={line.name: {**pipeline, "advance": "publish"}})
     assert problems(line.daemon, "runs ended") == []
-
-
-def held(daemon):
-    [found] = wait_until(lambda: problems(daemon, "runs held"), TIMEOUT_S, "a held run")
-    assert problems(daemon, "runs ended") == []
-    return found
-
-
-def test_a_plain_ack_that_would_end_an_undo_is_held(bellhop, site):
-    line = Tracked(site, bellhop, {"name": "a", "undo": True}, "b")
-    line.start()
-    line.hop("a")
-    nack(line.channel, line.take("b"), requeue=False)
-    undo = line.take("a.undo")
-    assert status_of(line.daemon)["losses"] == []
-    line.channel.ack(undo.delivery_tag)
-    problem = held(line.daemon)
-    assert problem["subject"] == line.queue("a.undo") and "`advance: ack`" in problem["details"][0]
-
-
-def test_a_plain_ack_that_leaves_a_caller_without_its_result_is_a_loss(bellhop, site):
-    line = Tracked(site, bellhop, "a", result="reply")
-    line.start(reply_to=site.queue())
-    line.channel.ack(line.take("a").delivery_tag)
-    assert held(line.daemon)["subject"] == line.queue("a")
-
-    # Once the worker has sent a result, its plain acks are believed.
-    line.start(reply_to=site.queue())
-    line.hop("a")
-    assert loss(line.daemon, "runs ended", 1)["subject"] == line.queue("a")
 
 
 def test_an_unknown_id_is_answered_with_the_kinds_of_id(bellhop, site):
@@ -212,20 +184,6 @@ def command(tmp_path):
                                     "admin": {"socket": str(tmp_path / "a")}, **config}))
         return run_cli(*words, "--config", path)
     return run
-
-
-@pytest.mark.parametrize("keys, noted", [
-    ({"steps": ["a", "b", "c"]}, "steps a, b,"),
-    ({"steps": [{"name": "a", "advance": "publish"}, "b", "c"]}, "step b,"),
-    ({"steps": ["a"], "result": "reply"}, "step a,"),
-    ({"steps": ["a"]}, None),
-    ({"steps": ["a", "b"], "advance": "publish"}, None),
-    ({"steps": ["a", "b"], "advance": "ack"}, None),
-])
-def test_check_notes_what_a_plain_ack_will_do_and_stays_strict(command, keys, noted):
-    done = command({"pipelines": {"p": keys}}, "check", "--strict")
-    assert done.returncode == 0, done
-    assert f"has no `advance` at {noted}" in done.stdout if noted else "`advance`" not in done.stdout
 
 
 @pytest.mark.parametrize("store_keys, fallback, is_said", [

@@ -246,7 +246,8 @@ def test_an_idle_queue_behind_a_delay_is_no_dead_letter_queue(shop):
 
 def test_routes_lead_through_steps_undos_and_itineraries(shop):
     stops = [{"exchange": "", "routing_key": name} for name in (shop.queue("first", None), "second")]
-    web = shop.sidecar(start=False, pipelines={"p": {"steps": [{"name": "a", "undo": True}, "b", "c"]}}, routes=[
+    web = shop.sidecar(start=False, pipelines={"p": {"advance": "publish",
+                                                     "steps": [{"name": "a", "undo": True}, "b", "c"]}}, routes=[
         {"name": "run", "match": {"exchange": "in", "routing_key": "run"}, "slip": {"pipeline": "p", "skip": ["b"]}},
         {"name": "trip", "match": {"exchange": "in"}, "slip": {"itinerary": stops}}])
     shop.site.direct.call("exchange.declare", exchange="p", type="direct", durable=True)

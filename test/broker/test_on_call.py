@@ -57,7 +57,8 @@ def test_the_page_word_for_word(site, bellhop, tmp_path):
     site.direct.declare("orders.legacy", durable=True)
     daemon = bellhop({
         "broker": {"url": f"{site.node.url}/{site.vhost}", "username": "guest", "password": "guest"},
-        "pipelines": {"fulfilment": {"declare": True, "track": True, "steps": ["charge", "dispatch"]}},
+        "pipelines": {"fulfilment": {"advance": "publish",
+                                     "declare": True, "track": True, "steps": ["charge", "dispatch"]}},
         "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": "fulfilment"}}]})
     wait_until(lambda: site.count("fulfilment.dispatch.dlq") == 0, TIMEOUT_S, "the pipeline's queues")
     fail_all(site, daemon)

@@ -194,7 +194,8 @@ def test_half_sent_hops_of_many_channels_do_not_use_up_the_memory_they_need_to_f
     direct = declare(broker, queue)
     direct.call("exchange.declare", exchange=pipeline, type="direct", auto_delete=True)
     direct.call("queue.bind", queue=queue, exchange=pipeline, routing_key="b")
-    daemon = bellhop({"limits": {"inflight_bytes": "3MiB"}, "pipelines": {pipeline: {"steps": ["a", "b"]}}})
+    daemon = bellhop({"limits": {"inflight_bytes": "3MiB"}, "pipelines": {pipeline: {"advance": "publish",
+                                                                                     "steps": ["a", "b"]}}})
     client = amqp.connect(daemon.socket)
     slip = {"x-acemq-route": "a,b", "x-acemq-route-position": 0, "x-acemq-route-id": "run"}
     streams = []
@@ -216,7 +217,8 @@ def test_a_large_hop_goes_through_where_there_is_no_store(bellhop, broker, name)
     direct = declare(broker, queue)
     direct.call("exchange.declare", exchange=pipeline, type="direct", auto_delete=True)
     direct.call("queue.bind", queue=queue, exchange=pipeline, routing_key="b")
-    daemon = bellhop({"limits": {"inflight_bytes": "6MiB"}, "pipelines": {pipeline: {"steps": ["a", "b"]}}}, store=None)
+    daemon = bellhop({"limits": {"inflight_bytes": "6MiB"}, "pipelines": {pipeline: {"advance": "publish",
+                                                                                     "steps": ["a", "b"]}}}, store=None)
     up = publisher(daemon)
     up.channel.publish("bellhop.next", "", pattern(5 * MIB),
                        headers={"x-acemq-route": "a,b", "x-acemq-route-position": 0, "x-acemq-route-id": "run"})

@@ -72,7 +72,7 @@ def test_a_rewritten_publish_comes_back_with_its_own_exchange_and_key(bellhop, n
 def test_a_publish_that_started_a_slip_comes_back_without_it(bellhop, broker, name, size):
     pipeline = name("p")
     broker.channel().call("exchange.declare", exchange=pipeline, type="direct")
-    daemon = bellhop({"pipelines": {pipeline: {"steps": ["a", "b"]}},
+    daemon = bellhop({"pipelines": {pipeline: {"advance": "publish", "steps": ["a", "b"]}},
                       "routes": [{"name": "named", "match": {"exchange": "mine"}, "slip": {"pipeline": pipeline}}]})
     up = publisher(daemon)
     for exchange, key in (("mine", "k"), ("bellhop.route", "named")):

@@ -79,7 +79,7 @@ def test_a_declared_route_starts_a_slip_at_its_first_step(bellhop, broker, name,
     direct = declare(broker, queue)
     direct.call("exchange.declare", exchange=pipeline, type="direct", durable=True)
     direct.call("queue.bind", queue=queue, exchange=pipeline, routing_key="validate")
-    daemon = bellhop({"pipelines": {pipeline: {"steps": ["validate", "reserve", "dispatch"]}},
+    daemon = bellhop({"pipelines": {pipeline: {"advance": "publish", "steps": ["validate", "reserve", "dispatch"]}},
                       "routes": [{"name": "r", "match": {"exchange": "orders"}, "slip": {"pipeline": pipeline}}]})
     up = publisher(daemon)
     runs = set()
@@ -118,7 +118,7 @@ def test_a_message_that_carries_a_slip_keeps_it_and_goes_to_its_current_step(bel
     direct = declare(broker, queue)
     direct.call("exchange.declare", exchange=pipeline, type="direct", auto_delete=True)
     direct.call("queue.bind", queue=queue, exchange=pipeline, routing_key="reserve")
-    daemon = bellhop({"pipelines": {pipeline: {"steps": ["validate", "reserve"]}},
+    daemon = bellhop({"pipelines": {pipeline: {"advance": "publish", "steps": ["validate", "reserve"]}},
                       "routes": [{"name": "r", "match": {"exchange": "orders"}, "slip": {"pipeline": pipeline}}]})
     slip = {"x-acemq-route": "validate,reserve", "x-acemq-route-position": 1, "x-acemq-route-id": "run"}
     up = publisher(daemon)

@@ -30,7 +30,7 @@ def test_a_resend_whose_input_went_back_meanwhile_is_dropped_only_if_it_is_certa
 
 def test_a_step_that_turns_out_to_need_a_reply_gets_its_acknowledged_input_again(fleet, site):
     line = fleet({"advance": "reply"}, {})
-    behind = line.sidecar(pipelines={line.name: {"steps": ["a", "b"]}})
+    behind = line.sidecar(pipelines={line.name: {"advance": "publish", "steps": ["a", "b"]}})
     line.start(b"order")
     worker = line.worker(behind)
     worker.ack(worker.deliver().delivery_tag)

@@ -410,14 +410,15 @@ def test_tls_files_that_rotate_are_read(bellhop, tls_rabbit, tmp_path):
 def test_new_pipelines_are_declared_and_a_message_under_way_goes_on(bellhop, broker, name):
     one, other = name("p"), name("o")
     credentials = {"username": "guest", "password": "guest"}
-    daemon = bellhop({"broker": credentials, "pipelines": {one: {"steps": ["a", "b"], "declare": True}}})
+    daemon = bellhop({"broker": credentials, "pipelines": {one: {"advance": "publish",
+                                                                 "steps": ["a", "b"], "declare": True}}})
     channel = broker.channel()
     daemon.wait_log("pipelines declared")
     consumer = Consumer(daemon, f"{one}.a")
     channel.publish(one, "a", b"input")
     message = consumer.deliver()
     begin = len(daemon.log)
-    rewrite(daemon, pipelines={one: {"steps": ["a", "c", "b"], "declare": True}, other: {"steps": ["z"], "declare": True}})
+    rewrite(daemon, pipelines={one: {"advance": "publish", "steps": ["a", "c", "b"], "declare": True}, other: {"steps": ["z"], "declare": True}})
     assert reload(daemon)[0] == 0
     daemon.wait_log("pipelines declared", begin=begin)
     assert count(channel, f"{other}.z") == 0

@@ -29,7 +29,7 @@ def refusing(bellhop, rabbit, name):
     with fresh_site(rabbit, name) as site:
         limit_queues(site, 3)
         daemon = bellhop({"broker": {"url": f"{rabbit.url}/{site.vhost}", "username": "guest", "password": "guest"},
-                          "pipelines": {"line": {"declare": True, "steps": ["a", "b"]}}},
+                          "pipelines": {"line": {"advance": "publish", "declare": True, "steps": ["a", "b"]}}},
                          env=short_waits(login_pause=200))
         daemon.wait_log("pipelines declared", 2 * TIMEOUT_S)
         assert site.count("line.a") == 0 and site.count("line.b") is None

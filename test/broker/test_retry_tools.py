@@ -24,7 +24,7 @@ class Shop:
         steps = [{"name": "reserve", "undo": True}, {"name": "charge", "undo": True},
                  {"name": "dispatch", "retry": ["100ms", "1h"]}]
         return {"broker": {"url": self.rabbit.url, **login},
-                "pipelines": {self.name: {"steps": steps, "declare": declare}}, **more}
+                "pipelines": {self.name: {"advance": "publish", "steps": steps, "declare": declare}}, **more}
 
     def queue(self, step):
         return f"{self.name}.{step}"

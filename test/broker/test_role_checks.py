@@ -4,7 +4,8 @@ import pytest
 
 from support.locked_broker import LockedBroker, command, findings
 
-OTHERS = {"pipelines": {"p": {"steps": [{"name": "a", "undo": True}, {"name": "b", "queue": "theirs"}, "c"],
+OTHERS = {"pipelines": {"p": {"advance": "publish",
+                              "steps": [{"name": "a", "undo": True}, {"name": "b", "queue": "theirs"}, "c"],
                               "retry": ["1s"]}},
           "queues": [{"match": "mine", "retry": ["1s"]}, {"match": "other", "retry": ["1s"]}]}
 

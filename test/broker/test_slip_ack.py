@@ -17,7 +17,8 @@ CLIENTS = []
 
 
 def config(rabbit_url):
-    return {"broker": {"url": rabbit_url}, "pipelines": {LINE: {"steps": STEPS}, GHOST: {"steps": ["ghost"]}}}
+    return {"broker": {"url": rabbit_url}, "pipelines": {LINE: {"advance": "publish",
+                                                                "steps": STEPS}, GHOST: {"steps": ["ghost"]}}}
 
 
 @pytest.fixture(scope="module")

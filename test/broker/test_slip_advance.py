@@ -37,7 +37,8 @@ def test_a_declared_route_moves_on_by_one_and_the_rest_stays_as_it_was(channel, 
     here = broker.channel().get_wait(line.queue("reserve"))
     if version() >= (4, 0):  # AMQP 1.0 would lose the table
         after.append(("x-bellhop-fields", quote(b"\x20\0" + encode_table(after[:1]), safe="")))
-    assert here.headers_raw == as_kept(encode_table(before + after + list(slips.declared(line.steps, 1, RUN).items())))
+    own = {**slips.declared(line.steps, 1, RUN), **slips.sent_at(here)}
+    assert here.headers_raw == as_kept(encode_table(before + after + list(own.items())))
     assert (here.exchange, here.routing_key, here.body) == (line.name, "reserve", b"result")
 
 
@@ -46,7 +47,7 @@ def test_a_declared_route_moves_on_by_one_and_the_rest_stays_as_it_was(channel, 
 def test_a_position_of_any_width_or_text_is_read_and_written_as_an_integer(channel, broker, line, position, to):
     advance(channel, {slips.ROUTE: " validate, reserve ,,dispatch", slips.POSITION: position, slips.RUN: RUN})
     here = broker.channel().get_wait(line.queue(to))
-    assert here.headers_raw == as_kept(encode_table(slips.declared(line.steps, line.steps.index(to), RUN)))
+    assert here.headers_raw == as_kept(encode_table({**slips.declared(line.steps, line.steps.index(to), RUN), **slips.sent_at(here)}))
 
 
 def test_a_run_without_an_id_gets_one(channel, broker, line):
@@ -87,6 +88,7 @@ def test_what_belongs_to_the_last_step_does_not_go_to_the_next(channel, broker, 
                       "bellhop-claim-key": "k", "bellhop-claim-store": "s", "bellhop-claim-size": 5, "bellhop-claim-xxh128": "0" * 32,
                       **slips.declared(line.steps, 0, RUN)})
     headers = broker.channel().get_wait(line.queue("reserve")).headers
+    assert headers.pop(slips.SENT_AT)
     assert headers == {"kept": 1, slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 1, slips.RUN: RUN, "x-acemq-attempt": 1}
 
 
@@ -96,6 +98,7 @@ def test_copies_and_a_foreign_user_are_kept_as_headers_only(channel, broker, lin
     advance(channel, {"CC": [spread], "BCC": [spread, "x"], **slips.declared(line.steps, 0, RUN)}, user_id="somebody")
     here = above.get_wait(line.queue("reserve"))
     assert ("bellhop-cc" in here.headers.pop("x-bellhop-fields", "")) == (version() >= (4, 0))
+    assert here.headers.pop(slips.SENT_AT)
     assert here.headers == {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 1, slips.RUN: RUN, "bellhop-cc": [spread],
                             "bellhop-bcc": [spread, "x"], "bellhop-user-id": "somebody"}
     assert "user_id" not in here.properties and above.get(spread) is None
@@ -107,6 +110,7 @@ def test_the_other_properties_survive(channel, broker, line):
     headers = slips.declared(line.steps, 1, RUN)
     advance(channel, headers, **properties)
     here = broker.channel().get_wait(line.queue("dispatch"))
+    assert here.headers.pop(slips.SENT_AT)
     assert here.properties == {**properties, "headers": {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 2, slips.RUN: RUN}}
 
 

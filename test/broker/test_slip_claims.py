@@ -26,7 +26,8 @@ def line(above, name):
 @pytest.fixture
 def daemon(bellhop, line, name):
     steps = line.steps + ["full", "nowhere"]
-    return bellhop({"pipelines": {line.name: {"steps": steps}, name("ghost"): {"steps": ["ghost"]}}})
+    return bellhop({"pipelines": {line.name: {"advance": "publish",
+                                              "steps": steps}, name("ghost"): {"steps": ["ghost"]}}})
 
 
 @pytest.fixture
@@ -51,7 +52,8 @@ def test_a_large_result_is_a_claim_check_on_the_broker_and_whole_at_the_next_ste
     above.send("basic.nack", delivery_tag=check.delivery_tag, requeue=True)
     whole = take(channel, line.queue("b"))
     assert whole.body == LARGE
-    assert whole.headers_raw == as_kept(amqp.encode_table({"app": 1, **slips.declared(line.steps, 1, "run")}))
+    assert whole.headers_raw == as_kept(amqp.encode_table({"app": 1, **slips.declared(line.steps, 1, "run"),
+                                                           **slips.sent_at(whole)}))
 
 
 def test_a_large_body_goes_down_the_whole_line_and_each_step_is_an_object_of_its_own(daemon, channel, above, line):

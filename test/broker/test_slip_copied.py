@@ -25,7 +25,7 @@ def mail(site, name):
 
 def routes(shop, mail, **shop_keys):
     stops = [{"exchange": mail.name, "routing_key": step} for step in mail.steps]
-    return {"pipelines": {shop.name: {"steps": shop.steps, **shop_keys}, **mail.config()},
+    return {"pipelines": {shop.name: {"advance": "publish", "steps": shop.steps, **shop_keys}, **mail.config()},
             "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": shop.name}},
                        {"name": "mails", "match": {"exchange": "mails"}, "slip": {"pipeline": mail.name}},
                        {"name": "letters", "match": {"exchange": "letters"}, "slip": {"itinerary": stops}}]}
@@ -69,7 +69,7 @@ def test_an_itinerary_replaces_a_declared_route_and_the_other_way_round(site, be
 
     assert publish(channel, "orders", "new", b"another order", headers=letter.headers) == "ack"
     again = channel.get_wait(shop.queue("validate"))
-    assert again.headers.keys() == {"tenant", slips.ROUTE, slips.POSITION, slips.RUN}
+    assert again.headers.keys() == {"tenant", slips.ROUTE, slips.POSITION, slips.RUN, slips.SENT_AT}
 
 
 def test_a_mail_from_a_retried_undo_step_has_nothing_of_that_run(site, bellhop, shop, mail):
@@ -88,7 +88,7 @@ def test_a_mail_from_a_retried_undo_step_has_nothing_of_that_run(site, bellhop, 
     assert publish(channel, "mails", "sorry", b"a mail", headers=headers) == "ack"
     started = site.direct.get_wait(mail.queue("render"))
     assert_new_run(started, mail, run_of(order))
-    assert started.headers.keys() == {"tenant", PARENT, slips.ROUTE, slips.POSITION, slips.RUN}
+    assert started.headers.keys() == {"tenant", PARENT, slips.ROUTE, slips.POSITION, slips.RUN, slips.SENT_AT}
 
 
 @BODIES

@@ -147,7 +147,8 @@ def test_a_start_that_finds_no_queue_has_it_declared_again(bellhop, broker, pipe
 
 
 def test_a_hop_that_finds_no_queue_has_it_declared_again(bellhop, broker, pipeline):
-    daemon = bellhop({"broker": LOGIN, "pipelines": {pipeline: {"steps": ["zero", "one"], "declare": True}}})
+    daemon = bellhop({"broker": LOGIN, "pipelines": {pipeline: {"advance": "publish",
+                                                                "steps": ["zero", "one"], "declare": True}}})
     channel, direct = slips.confirming(amqp.connect(daemon.socket, timeout=20)), broker.channel()
     daemon.wait_log("pipelines declared")
     direct.call("queue.delete", queue=f"{pipeline}.one")

@@ -14,7 +14,7 @@ def narrow(bellhop, rabbit, broker, name):
     for step in STEPS:
         slips.short_lived(broker.channel(), f"{pipeline}.{step}")
     rabbit.add_user(user, "secret", configure="^$", write="^amq.default$", read="^$")
-    daemon = bellhop({"pipelines": {pipeline: {"steps": STEPS}},
+    daemon = bellhop({"pipelines": {pipeline: {"advance": "publish", "steps": STEPS}},
                       "routes": [{"name": "r", "match": {"exchange": "orders"}, "slip": {"pipeline": pipeline}}]})
     yield pipeline, slips.confirming(amqp.connect(daemon.socket, username=user, password="secret"))
     rabbit.delete_user(user)

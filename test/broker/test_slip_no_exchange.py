@@ -18,7 +18,8 @@ def queues(broker, name):
 
 
 def config(pipeline, **more):
-    return {"pipelines": {pipeline: {"steps": ["pick", "pack", "ship"]}, **more.pop("pipelines", {})}, **more}
+    return {"pipelines": {pipeline: {"advance": "publish",
+                                     "steps": ["pick", "pack", "ship"]}, **more.pop("pipelines", {})}, **more}
 
 
 def test_hops_go_to_the_queues_in_their_order(bellhop, broker, queues):
@@ -118,7 +119,7 @@ def test_the_queue_that_a_message_came_from_says_the_pipeline_of_a_step_that_two
     for step in ("pick", "pack"):
         slips.short_lived(broker.channel(), f"{other}.{step}")
     broker.channel().publish("", f"{other}.pick", b"in", headers=slips.declared(["pick", "pack"], 0))
-    channel = slips.confirming(amqp.connect(bellhop(config(queues, pipelines={other: {"steps": ["pick", "pack"]}})).socket))
+    channel = slips.confirming(amqp.connect(bellhop(config(queues, pipelines={other: {"advance": "publish", "steps": ["pick", "pack"]}})).socket))
     if how == "get":
         got = channel.get_wait(f"{other}.pick", no_ack=False)
     else:
@@ -131,7 +132,7 @@ def test_the_queue_that_a_message_came_from_says_the_pipeline_of_a_step_that_two
 
 def test_steps_have_any_name_and_one_that_the_configuration_no_longer_has_is_still_gone_to(bellhop, broker, name):
     line = slips.Line(broker.channel(), name("line"), "check_stock", "出荷 2", "gone")
-    channel = slips.confirming(amqp.connect(bellhop({"pipelines": {line.name: {"steps": ["check_stock", "出荷 2"]}}}).socket))
+    channel = slips.confirming(amqp.connect(bellhop({"pipelines": {line.name: {"advance": "publish", "steps": ["check_stock", "出荷 2"]}}}).socket))
     channel.publish("bellhop.next", "", b"1", headers=slips.declared(line.steps, 0))
     channel.expect("basic.ack", delivery_tag=1)
     channel.call("basic.consume", queue=line.queue("出荷 2"))

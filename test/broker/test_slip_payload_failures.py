@@ -13,7 +13,8 @@ SIZE = "bellhop-payload-size"
 def test_the_payload_outlasts_a_retry_and_an_undo(site, bellhop, name, payload):
     line = slips.Line(site.direct, name("line"), "check", "reserve", "dispatch")
     steps = [{"name": "check", "payload": "read", "undo": True}, {"name": "reserve", "undo": True}, "dispatch"]
-    daemon = bellhop({"pipelines": {line.name: {"steps": steps, "payload": "none", "retry": ["50ms"]}}})
+    daemon = bellhop({"pipelines": {line.name: {"advance": "publish",
+                                                "steps": steps, "payload": "none", "retry": ["50ms"]}}})
     channel = site.channel(daemon.socket)
 
     def take(step):

@@ -28,7 +28,7 @@ def pipeline(broker, name):
 
 
 def config(pipeline, **more):
-    return {"broker": LOGIN, "pipelines": {pipeline: {"steps": STEPS, "declare": True}},
+    return {"broker": LOGIN, "pipelines": {pipeline: {"advance": "publish", "steps": STEPS, "declare": True}},
             "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": pipeline}}], **more}
 
 
@@ -188,6 +188,7 @@ def test_three_workers_pass_small_and_large_orders_down_a_line(bellhop, broker, 
         assert result == body + b"|validate|reserve"
         assert (properties.message_id, properties.type, properties.delivery_mode) == (f"order-{n}", "Order", 2)
         run = first[n].headers[slips.RUN]
+        assert properties.headers.pop(slips.SENT_AT)
         assert properties.headers == {"n": n, "validate": "done", "reserve": "done", slips.ROUTE: ",".join(STEPS), slips.POSITION: 2, slips.RUN: run}
     assert len({properties.headers[slips.RUN] for properties, _ in last.values()}) == len(bodies)
     channel = broker.channel()

@@ -15,7 +15,7 @@ def line(broker, name):
 
 @pytest.fixture
 def daemon(bellhop, line, name):
-    return bellhop({"pipelines": {**line.config(), "ghost": {"steps": ["x", "y"]}}, "slip": {"allowed_exchanges": [line.name, "", "gone.1", "gone.2"]}})
+    return bellhop({"pipelines": {**line.config(), "ghost": {"advance": "publish", "steps": ["x", "y"]}}, "slip": {"allowed_exchanges": [line.name, "", "gone.1", "gone.2"]}})
 
 
 def frames(channel, body, headers, key=""):

@@ -20,7 +20,7 @@ def line(site, name):
 
 def config(line, *retired, **keys):
     steps = [{"name": step, "retired": step in retired, **keys.get(step, {})} for step in STEPS]
-    return {"pipelines": {line.name: {"steps": steps}},
+    return {"pipelines": {line.name: {"advance": "publish", "steps": steps}},
             "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}]}
 
 

@@ -187,7 +187,8 @@ def test_an_end_right_behind_a_nack_waits_for_its_retry(site, bellhop, how):
 def test_a_nack_after_a_refused_hop_waits_the_first_delay_and_counts_no_attempt(site, bellhop, name, requeue):
     line = slips.Line(site.direct, name("line"), "one", "two")
     site.direct.call("queue.delete", queue=line.queue("two"))
-    worker = site.worker(bellhop({"pipelines": {line.name: {"steps": line.steps, "retry": ["50ms", LONG]}}}),
+    worker = site.worker(bellhop({"pipelines": {line.name: {"advance": "publish",
+                                                            "steps": line.steps, "retry": ["50ms", LONG]}}}),
                          line.queue("one"))
     site.put(line.queue("one"), b"job", headers=slips.declared(line.steps))
     nack(worker, worker.deliver())

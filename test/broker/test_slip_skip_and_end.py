@@ -109,7 +109,8 @@ def test_an_undo_cannot_be_ended(answering, site):
 def check(folder, slip, **keys):
     (folder / "bellhop.yaml").write_text(json.dumps({
         "broker": {"url": "amqp://127.0.0.1:1"},
-        "pipelines": {"line": {"steps": ["scan", "translate", {"name": "fax", "retired": True}], **keys}},
+        "pipelines": {"line": {"advance": "publish",
+                               "steps": ["scan", "translate", {"name": "fax", "retired": True}], **keys}},
         "routes": [{"name": "local", "match": {"exchange": "orders"}, "slip": slip}]}))
     return run_cli("check", folder / "bellhop.yaml")
 

@@ -30,14 +30,14 @@ def publish(daemon, exchange, key, body=b"body", **properties):
     return channel
 
 
-def test_a_declared_route_starts_with_three_headers_behind_the_clients_own(bellhop, broker, line):
+def test_a_declared_route_starts_with_three_headers_and_the_time_behind_the_clients_own(bellhop, broker, line):
     channel = publish(bellhop(by_pipeline(line)), "orders", "order.new", headers={"app": Typed("s", 7)})
     channel.expect("basic.ack", delivery_tag=1)
     first = broker.channel().get_wait(line.queue("validate"))
     run = first.headers[slips.RUN]
     assert re.fullmatch(UUID, run)
     assert first.headers_raw == as_kept(encode_table([("app", Typed("s", 7)), (slips.ROUTE, "validate,reserve,dispatch"),
-                                                      (slips.POSITION, Typed("l", 0)), (slips.RUN, run)]))
+                                                      (slips.POSITION, Typed("l", 0)), (slips.RUN, run), *slips.sent_at(first).items()]))
     assert (first.exchange, first.routing_key, first.body) == (line.name, "validate", b"body")
 
 
@@ -52,7 +52,7 @@ def test_publishes_that_repeat_each_other_keep_their_own_ids_sizes_and_propertie
     for body, properties in sent:
         got = reader.get_wait(line.queue("validate"))
         run, message_id = got.headers[slips.RUN], got.properties["message_id"]
-        slip = {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 0, slips.RUN: run}
+        slip = {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 0, slips.RUN: run, slips.SENT_AT: got.headers[slips.SENT_AT]}
         assert (got.body, got.properties) == (body, {"delivery_mode": 2, "message_id": message_id, "headers": slip, **properties})
         made += [run] if "message_id" in usual else [run, message_id]
     assert len(set(made)) == len(made) and all(re.fullmatch(UUID, each) for each in made)

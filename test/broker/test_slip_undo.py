@@ -17,7 +17,7 @@ def line(site, name):
 
 
 def pipeline(line, steps=UNDONE, **keys):
-    return {"pipelines": {line.name: {"steps": steps, **keys}}}
+    return {"pipelines": {line.name: {"advance": "publish", "steps": steps, **keys}}}
 
 
 def at_step(site, daemon, line, step, body=b"order", steps=STEPS):

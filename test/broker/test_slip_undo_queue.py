@@ -70,6 +70,7 @@ def test_a_sidecar_that_lacks_the_key_holds_the_undo(site, bellhop):
 def test_check_explains_the_key(tmp_path, first, last, code, said):
     file = tmp_path / "bellhop.yaml"
     file.write_text(json.dumps({"broker": {"url": "amqp://127.0.0.1"},
-                                "pipelines": {"p": {"steps": [{"name": "a", **first}, {"name": "b", **last}]}}}))
+                                "pipelines": {"p": {"advance": "publish",
+                                                    "steps": [{"name": "a", **first}, {"name": "b", **last}]}}}))
     done = run_cli("check", file)
     assert (done.returncode, said in done.stdout + done.stderr) == (code, True), done

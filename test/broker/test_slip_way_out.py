@@ -249,7 +249,7 @@ def test_a_server_that_acks_first_loses_an_attempt_to_the_consumer_timeout(own_r
     own_rabbit.eval("application:set_env(rabbit, consumer_timeout, 500).")
     queue = site.queue("quorum", **({"x-consumer-timeout": Typed("l", 3000)} if version() >= (4, 3) else {}))
     steps = [{"name": "a", "queue": queue, "advance": "reply", "retry": [LONG]}, "b"]
-    daemon = bellhop({"pipelines": {pipeline: {"steps": steps}}})
+    daemon = bellhop({"pipelines": {pipeline: {"advance": "publish", "steps": steps}}})
     worker = site.worker(daemon, queue, prefetch=1)
     site.wait_count(f"{queue}.dlq", 0)
     site.put(queue, b"order", headers=slips.declared("ab"))

@@ -71,7 +71,7 @@ def test_after_a_lost_connection_it_begins_at_the_oldest_unconfirmed(start, dire
 
 def test_pipelines_are_there_before_the_first_message(start, direct, name, proxy):
     pipeline = name("line").replace(".", "-")
-    daemon = start([message("one", b"x", exchange=pipeline)], broker={"url": proxy.url}, pipelines={pipeline: {"steps": ["one", "two"], "declare": True}})
+    daemon = start([message("one", b"x", exchange=pipeline)], broker={"url": proxy.url}, pipelines={pipeline: {"advance": "publish", "steps": ["one", "two"], "declare": True}})
     daemon.wait_log("spool is not forwarded")
     proxy.accept()
     wait_for(daemon, forwarded=1)

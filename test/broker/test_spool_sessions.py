@@ -147,7 +147,7 @@ HOLDINGS = {
 
 @pytest.mark.parametrize("holding", HOLDINGS)
 def test_a_session_that_holds_more_gets_its_confirms_and_then_320(spooling, name, holding):
-    it = spooling({"pipelines": {name("p"): {"steps": ["a", "b"], "declare": True}}})
+    it = spooling({"pipelines": {name("p"): {"advance": "publish", "steps": ["a", "b"], "declare": True}}})
     it.pipeline = name("p")
     it.daemon.wait_log("declared")
     up = it.publisher()
@@ -305,7 +305,7 @@ def test_without_a_store_the_spool_takes_bodies_up_to_16_mib(spooling):
 
 
 def test_a_slip_is_stamped_once(spooling, name):
-    it = spooling({"pipelines": {name("p"): {"steps": ["a", "b"], "declare": True}},
+    it = spooling({"pipelines": {name("p"): {"advance": "publish", "steps": ["a", "b"], "declare": True}},
                    "routes": [{"name": "r", "match": {"exchange": "orders"}, "slip": {"pipeline": name("p")}, "durability": "spool"}]})
     it.daemon.wait_log("declared")
     step = name("p") + ".a"

@@ -21,7 +21,7 @@ def itinerary(queue):
 
 def test_a_start_waits_for_its_queue(spooling, name):
     pipeline = name("p")
-    it = spooling({"pipelines": {pipeline: {"steps": ["a", "b"]}},
+    it = spooling({"pipelines": {pipeline: {"advance": "publish", "steps": ["a", "b"]}},
                    "routes": [{"name": "r", "slip": {"pipeline": pipeline}, "durability": "spool"}]})
     it.direct.call("exchange.declare", exchange=pipeline, type="direct")
     up = it.publisher().channel

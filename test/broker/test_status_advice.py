@@ -171,14 +171,14 @@ def test_the_refusals_of_a_virtual_host_end_with_it(bellhop, rabbit, site, name)
 
 def test_a_run_whose_hop_follows_its_ack_has_not_ended(bellhop, site):
     line = Tracked(site, bellhop, "a", "b")
-    for kind in "runs held", "runs ended":  # before and after the step's first hop
-        line.start()
-        job = line.take("a")
-        line.channel.ack(job.delivery_tag)
-        only_problem(line.daemon, kind)
-        assert publish(line.channel, "bellhop.next", "", job.body, **job.properties) == "ack"
-        assert line.take("b").headers[slips.RUN] == job.headers[slips.RUN]
-        wait_until(lambda: not problems(line.daemon, kind), TIMEOUT_S, "the entry's end")
+    line.start()
+    line.daemon.reconfigure(pipelines={line.name: {"steps": ["a"]}})  # with `advance: publish`, no run is a loss
+    job = line.take("a")
+    line.channel.ack(job.delivery_tag)
+    only_problem(line.daemon, "runs ended")
+    assert publish(line.channel, "bellhop.next", line.name, job.body, **job.properties) == "ack"
+    assert line.take("b").headers[slips.RUN] == job.headers[slips.RUN]
+    wait_until(lambda: not problems(line.daemon, "runs ended"), TIMEOUT_S, "the entry's end")
 
 
 def test_rejected_runs_point_at_the_owners_dead_letter_exchange(bellhop, site):

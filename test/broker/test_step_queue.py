@@ -168,7 +168,8 @@ def test_a_reload_makes_a_queue_with_a_consumer_a_step(line_with, site):
     line.start()
     worker.ack(worker.deliver().delivery_tag)
     line.assert_booked()
-    line.daemon.reconfigure(pipelines={line.name: {"steps": [{"name": "check", "queue": line.scans}, steps[1]]}})
+    line.daemon.reconfigure(pipelines={line.name: {"advance": "publish",
+                                                   "steps": [{"name": "check", "queue": line.scans}, steps[1]]}})
     line.daemon.wait_log("step 'check' .* no longer has advance: ack")
     line.daemon.wait_log("step 'check' .* has moved from queue")
 

@@ -68,13 +68,13 @@ def test_every_start_has_its_own_time(bellhop, site, name):
 
 
 def test_a_plain_pipeline_gets_no_header_and_still_counts_work(bellhop, site, name):
-    line = slips.Line(site.direct, name("line"), "first", "last")
-    daemon = bellhop({"broker": broker_of(site), "pipelines": line.config()})
-    site.put(line.queue("first"), b"x", headers=slips.declared(line.steps))
+    line = slips.Line(site.direct, name("line"), "only")
+    daemon = bellhop({"broker": broker_of(site), "pipelines": {line.name: {"steps": line.steps}},
+                      "routes": [{"name": "all", "slip": {"pipeline": line.name}}]})
     worker = site.channel(daemon.socket)
-    slips.hop(worker, worker.get_wait(line.queue("first"), no_ack=False), b"y")
-    last = worker.get_wait(line.queue("last"), no_ack=False)
-    assert SENT_AT not in last.headers
-    worker.ack(last.delivery_tag)
+    assert publish(worker, "orders", "new", b"x") == "ack"
+    job = worker.get_wait(line.queue("only"), no_ack=False)
+    assert SENT_AT not in job.headers
+    worker.ack(job.delivery_tag)
     worker.close()
-    assert [histogram(daemon, line.name, step, "work")[0] for step in line.steps] == [1, 1]
+    assert histogram(daemon, line.name, "only", "work")[0] == 1

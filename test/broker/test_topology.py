@@ -17,7 +17,7 @@ BROKER = f"broker: {{ url: 'amqp://app@127.0.0.1:1/shop', password: {PASSWORD}, 
 PLAIN = BROKER.replace("external", "declared")
 RULES = """
 pipelines:
-  p: { track: true, retry: [1s], steps: [{ name: a, undo: true }, { name: b, queue: legacy }] }
+  p: { track: true, retry: [1s], steps: [{ name: a, undo: true }, { name: b, queue: legacy }], advance: publish }
 queues: [{ match: 'jobs.#', retry: [5s] }, { match: 'mail.*', retry: [1m] }]
 """
 
@@ -173,7 +173,8 @@ def test_the_output_is_what_a_sidecar_declares(shop, seed):
     rule = {"match": pick(["jobs.#", "jobs.eu"]), "retry": pick(delays)}
     keys = {"declare": True, "track": pick([True, False]), "dead_letter": pick([True, False])}
     before = comparable(shop.exported())
-    daemon = shop.sidecar({"serves": own}, "declared", pipelines={"p": {"steps": [*steps, "c"], **keys}},
+    daemon = shop.sidecar({"serves": own}, "declared", pipelines={"p": {"advance": "publish",
+                                                                        "steps": [*steps, "c"], **keys}},
                           queues=[rule], kept_queues=pick(["classic", "quorum"]),
                           routes=[{"name": "in", "match": {"exchange": "in"}, "slip": {"pipeline": "p"}}])
     daemon.wait_log("pipelines declared .*refused=0", TIMEOUT_S)
@@ -194,7 +195,8 @@ def test_the_output_is_what_a_sidecar_declares(shop, seed):
 @pytest.mark.parametrize("served, meant", [("loans.reserv", "loans.reserve"), ("loans.reserve.undo", "restock"),
                                            ("loans.reserve, restock, loans.failed, loans.statistics", None)])
 def test_a_role_that_misses_a_steps_queue_gets_a_warning(file, served, meant):
-    done = run_cli("check", file(BROKER + "pipelines: {loans: {steps: [{name: reserve, undo_queue: restock}, pay]}}\n"
+    done = run_cli("check", file(BROKER + "pipelines: {loans: {advance: publish,"
+                                 " steps: [{name: reserve, undo_queue: restock}, pay]}}\n"
                                  f"role: {{serves: [{served}]}}"))
     said = done.stdout + done.stderr
     assert done.returncode == 0 and (f"did you mean '{meant}'" in said if meant else "did you mean" not in said)

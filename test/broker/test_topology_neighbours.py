@@ -8,7 +8,8 @@ import pytest
 from support.bellhop import run_cli
 from support.locked_broker import LockedBroker, findings, printed
 
-STEPS = {"retry": ["10s", "1m"], "steps": ["validate", {"name": "reserve", "undo": True},
+STEPS = {"advance": "publish",
+         "retry": ["10s", "1m"], "steps": ["validate", {"name": "reserve", "undo": True},
                                            {"name": "charge", "undo": True}, "dispatch"]}
 OWN = [f"billing.{name}" for name in "invoices refunds reminders statements mandates disputes exports receipts".split()]
 RULE = [{"match": "billing.*", "retry": ["10s"]}]
@@ -41,7 +42,8 @@ def test_imports_spare_neighbours_each_other_and_the_former_policy(shop):
     for queue in "payments.dlq", "loans.theirs.dlq", "till", *OWN[:2]:
         shop.queue(word=queue)
     shop.set_policy("dlq$", {"message-ttl": 1000})
-    shop.sidecar(None, start=False, pipelines={"loans": {"steps": ["scan", {"name": "pay", "queue": "till"}]}})
+    shop.sidecar(None, start=False, pipelines={"loans": {"advance": "publish",
+                                                         "steps": ["scan", {"name": "pay", "queue": "till"}]}})
     for queue in OWN[:2]:
         last = shop.sidecar({"serves": [queue]}, start=False, queues=[{"match": "#", "timeout": "1m", "retry": ["1s"]}])
     expected = {"payments.dlq": "p", "loans.theirs.dlq": "p", "loans.scan.dlq": "bellhop-dlq loans",
@@ -59,7 +61,7 @@ def test_an_import_without_a_step_leaves_its_dead_letters_covered(shop):
     shop.queue(word="till")
     shop.set_policy(".*", {"message-ttl": 1000})
     for steps in ["scan", {"name": "book", "undo": True}, {"name": "pay", "queue": "till"}], ["scan"]:
-        shop.sidecar(None, start=False, pipelines={"loans": {"steps": steps}})
+        shop.sidecar(None, start=False, pipelines={"loans": {"advance": "publish", "steps": steps}})
     policies = dict(shop.node.rows("list_queues", "-p", shop.vhost, "name", "policy"))
     assert {queue: policy for queue, policy in policies.items() if queue.endswith(".dlq")} == {
         "loans.scan.dlq": "bellhop-dlq loans",
@@ -107,14 +109,15 @@ def test_many_pipelines_without_a_role_get_prefixes(file):
 
 def test_a_pattern_that_cannot_fit_is_printed_with_a_warning(file):
     names = [f"{n}-{'x' * 40}" for n in range(30)]
-    path = file(role={"serves": names}, pipelines={"p": {"steps": names}})
+    path = file(role={"serves": names}, pipelines={"p": {"advance": "publish", "steps": names}})
     for flags, said in (["--permissions"], "for read has"), ([], "of policy `bellhop-dlq p` has"):
         done = run_cli("topology", path, *flags)
         assert done.returncode == 0 and names[-1] in done.stdout and said in done.stderr
 
 
 def test_several_files_give_one_set(file):
-    files = [file(step, pipelines={"p": {"steps": ["a", step]}}, role={"serves": [f"p.{step}"]}) for step in "bc"]
+    files = [file(step, pipelines={"p": {"advance": "publish",
+                                         "steps": ["a", step]}}, role={"serves": [f"p.{step}"]}) for step in "bc"]
 
     def resources(*paths):
         items = printed(*paths, "--format", "operator", "--cluster", "infra/main")["items"]

@@ -223,7 +223,8 @@ def test_a_node_that_is_killed_and_comes_back_is_found_again(bellhop):
 def test_pipelines_are_declared_over_tls(bellhop, tls_rabbit, name):
     pipeline = name("line")
     config = to(tls_rabbit.tls_address, username="guest", password="guest")
-    daemon = bellhop({**config, "pipelines": {pipeline: {"steps": ["one", "two"], "declare": True}}})
+    daemon = bellhop({**config, "pipelines": {pipeline: {"advance": "publish",
+                                                         "steps": ["one", "two"], "declare": True}}})
     daemon.wait_log("pipelines declared broker=amqps://")
     with amqp.connect(tls_rabbit.address) as direct:
         for queue in ("one", "two", "one.dlq", "two.parked"):

@@ -152,7 +152,7 @@ def test_an_answer_sets_headers_also_where_it_cannot_change_the_payload(http_sho
 def test_a_result_above_the_limit_parks_the_message(door, name):
     pipeline = name("line")
     door = door({"limits": {"message_bytes": "1MiB"},
-                 "pipelines": {pipeline: {"steps": ["one", "two"], "declare": True}},
+                 "pipelines": {pipeline: {"advance": "publish", "steps": ["one", "two"], "declare": True}},
                  "routes": [{"name": "orders", "slip": {"pipeline": pipeline}}]})
     wait_until(lambda: door.post("/v1/routes/orders", b"order").status == 204, what="the pipeline's queues")
     assert post(door, f"{pipeline}.one", WebService(answer(200, bytes(MIB + 1), RESULT)), 1)[0] == ["parked"]

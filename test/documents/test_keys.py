@@ -37,7 +37,7 @@ def with_every_section(store):
         # The schema has `encrypt` once, and lists its keys for the first type.
         "stores": {"NAME": {**STORES[store], **({"encrypt": {"identities": [""]}} if store == "filesystem" else {})}},
         "claim_check": {}, "stamp": {}, "slip": {}, "consume": {}, "limits": {}, "admin": {}, "log": {}, "spool": {}, "http": {},
-        "pipelines": {"NAME": {"steps": [{"name": "a"}, "b"], "retry": ["1s"]}},
+        "pipelines": {"NAME": {"advance": "publish", "steps": [{"name": "a"}, "b"], "retry": ["1s"]}},
         "runs": {}, "traces": {}, "role": {},
         "queues": [{"match": "q", "retry": ["1s"]}],
         "routes": [{"name": "a", "match": {}}, {"name": "b", "to": {"exchange": "e"}},
@@ -71,7 +71,7 @@ def test_the_loader_knows_the_keys_of_the_schema_and_no_others(tmp_path):
     loader = {}
     for store in STORES:
         config = with_every_section(store)
-        # Only here: error_reply would keep the test of defaults from changing `advance`.
+        # Only here: error_reply needs `advance: reply`, so the test of defaults could not load the file.
         config["pipelines"]["NAME"]["steps"][0].update(own_retries={}, error_reply={})
         config["pipelines"]["NAME"]["steps"][0]["fails_to"] = [{"exchange": "e", "id": {"json": "id"}}]
         config["pipelines"]["NAME"]["failure_reply"] = {}
@@ -159,9 +159,7 @@ def test_a_default_is_the_loaders_and_check_shows_it(key, tmp_path):
             put(config, path, text)
         result = check(tmp_path, config)
         assert result.returncode == 0, result.stderr
-        # This note is about the key not being written, and so about no value.
-        shown = re.sub(r"(?m)^notes +pipeline 'NAME' has no `advance`.*\n.*\n", "", result.stdout)
-        return re.sub(r"\.yaml:1:\d+:", ".yaml:", shown)  # a warning's column
+        return re.sub(r"\.yaml:1:\d+:", ".yaml:", result.stdout)  # a warning's column
 
     assert report(**{key.path: value}) == report()
     assert report(**{key.path: another(key)}) != report()

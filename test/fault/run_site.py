@@ -47,7 +47,8 @@ class Site:
             "broker": {"url": url, "username": "guest", "password": "guest"},
             "stores": {"claims": {"type": "filesystem", "path": str(store)}},
             "claim_check": {"threshold": THRESHOLD}, "consume": {"hold_max": f"{HOLD_MAX_S}s"},
-            "pipelines": {PIPELINE: {"declare": True, "retry": RETRY, "timeout": f"{STEP_TIMEOUT_S}s", "steps": STEPS}},
+            "pipelines": {PIPELINE: {"advance": "publish",
+                                     "declare": True, "retry": RETRY, "timeout": f"{STEP_TIMEOUT_S}s", "steps": STEPS}},
             "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": PIPELINE}}],
         }) for url in (urls, urls[::-1])]
         for sidecar in self.sidecars:

@@ -77,7 +77,7 @@ def test_a_consumer_goes_on_after_a_retry(site, bellhop, tmp_path, way):
 def test_a_worker_goes_on_after_a_failure_for_good(site, bellhop, name, failed):
     line = slips.Line(site.direct, name("line"), "reserve", "charge")
     steps = [{"name": "reserve", "undo": True}, {"name": "charge", "undo": True}]
-    daemon = bellhop({"pipelines": {line.name: {"steps": steps}}})
+    daemon = bellhop({"pipelines": {line.name: {"advance": "publish", "steps": steps}}})
     queue = line.queue(failed)
     if failed == "charge":
         route, destination = slips.declared(["reserve", "charge"], 1, "run"), line.queue("reserve.undo")

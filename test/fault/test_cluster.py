@@ -25,7 +25,8 @@ def test_rejected_messages_outlast_the_absence_of_their_dlq(own_rabbit, bellhop)
     pipelines = {"plain": {}, "retried": {"retry": ["1s"]}}
     bodies = [b"%d" % number for number in range(5)]
     home, other, _ = own_rabbit.nodes
-    config = {"pipelines": {name: {"declare": True, "steps": ["a", "b"], **keys} for name, keys in pipelines.items()},
+    config = {"pipelines": {name: {"advance": "publish",
+                                   "declare": True, "steps": ["a", "b"], **keys} for name, keys in pipelines.items()},
               "routes": [{"name": name, "match": {"exchange": "orders", "routing_key": name},
                           "slip": {"pipeline": name}} for name in pipelines]}
 

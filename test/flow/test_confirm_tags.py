@@ -9,7 +9,7 @@ LARGE = b"x" * 100_000
 @pytest.fixture
 def session(stage):
     """(client, leg, daemon) with channel 1 in confirm mode, and a pipeline p with the steps a and b."""
-    here = stage({"pipelines": {"p": {"steps": ["a", "b"]}}}, channels=(1,))
+    here = stage({"pipelines": {"p": {"advance": "publish", "steps": ["a", "b"]}}}, channels=(1,))
     here.client.send(1, "confirm.select")
     here.leg.answer("confirm.select", 1)
     here.client.wait_for("confirm.select-ok", 1)

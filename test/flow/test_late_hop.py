@@ -10,7 +10,7 @@ STEPS = ["one", "two"]
 @pytest.fixture
 def worker(stage):
     """A client with channel 1 in confirm mode, and the broker's side of its connection."""
-    here = stage({"pipelines": {"line": {"steps": STEPS}}}, channels=[1])
+    here = stage({"pipelines": {"line": {"advance": "publish", "steps": STEPS}}}, channels=[1])
     here.client.send(1, "confirm.select")
     here.leg.answer("confirm.select", 1)
     here.client.expect("confirm.select-ok", 1)

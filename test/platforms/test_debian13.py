@@ -61,7 +61,7 @@ def installed(request, debian, monkeypatch):
 def test_a_large_message_goes_through_a_store_and_a_pipeline_and_back(installed, store, rabbit, broker, name, tmp_path):
     pipeline, scan = name("fulfilment"), body_of(20 * MIB)  # more than RabbitMQ 4 takes
     config = {"broker": {"url": rabbit.url, "username": "guest", "password": "guest"},
-              "pipelines": {pipeline: {"steps": STEPS, "declare": True}},
+              "pipelines": {pipeline: {"advance": "publish", "steps": STEPS, "declare": True}},
               "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": pipeline}}]}
     with S3rver(tmp_path) as s3:
         if store == "bucket":

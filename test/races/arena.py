@@ -71,7 +71,8 @@ class Arena:
         config = {"broker": {"url": f"amqp://guest:guest@{self.relay.address}"},
                   "claim_check": {"threshold": THRESHOLD >> self.reloads % 2},
                   "queues": [{"match": self.queue("plain"), "retry": retry}], "routes": routes,
-                  "pipelines": {self.name: {"retry": retry, "steps": [{"name": key, **STEPS[key]} for key in STEPS]}}}
+                  "pipelines": {self.name: {"advance": "publish",
+                                            "retry": retry, "steps": [{"name": key, **STEPS[key]} for key in STEPS]}}}
         if self.spool:
             config["spool"] = {"path": str(self.folder / "spool")}
             routes.append({"name": "rest", "match": {"routing_key": "#"}})

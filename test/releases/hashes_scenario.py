@@ -2,6 +2,8 @@
 
 import re
 
+from old_configurations import with_advance
+
 from support.admin import Admin
 from support.bellhop import Bellhop
 from support.rabbitmq import free_port
@@ -37,7 +39,7 @@ def configuration():
     # The order in which keys enter the hash shows only when they meet.
     step = {key: values[-1] for key, values in OF_STEPS.items()} | {"name": "a", "queue": "all", "undo_queue": "back"}
     pipelines["all"] = {key: values[-1] for key, values in OF_PIPELINES.items()} | {"steps": [step, "b"]}
-    return {"pipelines": pipelines, "queues": queues}
+    return with_advance({"pipelines": pipelines, "queues": queues})
 
 
 def hashes(config):

@@ -52,7 +52,7 @@ class Site(scenario.Site):
                 "stores": {name: {"type": "filesystem", "path": str(self.folder / "stores" / name),
                                   **packing.settings(key, marks)} for name, marks in STORES.items()},
                 "claim_check": {"threshold": "1KiB", "store": "both"},
-                "pipelines": {"billing": {"declare": True, "track": True, "steps": steps}},
+                "pipelines": {"billing": {"declare": True, "track": True, "advance": "publish", "steps": steps}},
                 "queues": [{"match": "mail", "retry": [DELAY, DELAY]}],
                 "routes": [{"name": "billing", "match": {"exchange": "invoices"}, "slip": {"pipeline": "billing"}},
                            *({"name": name, "match": {"routing_key": name}, "to": {"routing_key": "plain"},

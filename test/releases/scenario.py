@@ -61,7 +61,7 @@ class Site:
                   "spooled": {"durability": "spool"}}
         return {"service": "shop", "broker": {"url": self.proxy.url, "username": "guest", "password": "guest"},
                 "claim_check": {"threshold": "1KiB"}, "spool": {"path": str(self.folder / "spool"), "max_age": max_age},
-                "pipelines": {"fulfilment": {"steps": STEPS, "dead_letter": False}},
+                "pipelines": {"fulfilment": {"advance": "publish", "steps": STEPS, "dead_letter": False}},
                 "routes": [{"name": key, "match": {"routing_key": key}, **more} for key, more in routes.items()]}
 
     def start(self, max_age="7d", env=None):

@@ -5,6 +5,7 @@ import pathlib
 
 import hashes_scenario
 import pytest
+from old_configurations import with_advance
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -13,7 +14,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 def test_pipelines_have_the_hashes_that_the_release_gave_them(path):
     recorded = json.loads(path.read_text())
     assert recorded["hashes"].keys() == recorded["configuration"]["pipelines"].keys()
-    assert hashes_scenario.hashes(recorded["configuration"]) == recorded["hashes"]
+    assert hashes_scenario.hashes(with_advance(recorded["configuration"])) == recorded["hashes"]
 
 
 def test_the_next_recording_has_every_key():

@@ -5,6 +5,7 @@ import json
 import pathlib
 
 import pytest
+from old_configurations import with_advance
 from scenario import LARGE
 from topology_scenario import OWN_QUEUES
 
@@ -26,7 +27,7 @@ def start_service(shop, recorded):
     user = shop.add_user()
     shop.node.set_permissions(user, vhost=shop.vhost, **recorded["permissions"])
     broker = {"url": f"{shop.node.url}/{shop.vhost}", "username": user, "password": PASSWORD, "topology": "external"}
-    return shop.bellhop({**recorded["configuration"], "broker": broker,
+    return shop.bellhop({**with_advance(recorded["configuration"]), "broker": broker,
                          "stores": {"claims": directory(shop.folder / "claims")}})
 
 

@@ -7,6 +7,7 @@ import time
 
 import pytest
 import scenario
+from old_configurations import text_with_advance
 from scenario import LARGE, SMALL
 
 from support import backlog, slips
@@ -134,10 +135,12 @@ def test_spooled_claims_are_forwarded_and_a_set_aside_claim_is_listed_and_retrie
 @pytest.mark.parametrize("file", sorted(HERE.glob("*/configurations/*.yaml")),
                          ids=lambda path: f"{path.parents[1].name}-{path.stem}")
 def test_a_configuration_file_is_accepted(file, tmp_path):
-    (tmp_path / "shared").symlink_to(file.parent / "shared")
+    (tmp_path / "shared").mkdir()
+    for shared in file.parent.glob("shared/*"):
+        (tmp_path / "shared" / shared.name).write_text(text_with_advance(shared.read_text()))
     for secret in ("username", "password"):
         (tmp_path / secret).write_text("guest")
     text = file.read_text().replace("/run/secrets/bellhop", str(tmp_path)).replace("EDIT-ME", "amqp://localhost")
-    (tmp_path / file.name).write_text(text)
+    (tmp_path / file.name).write_text(text_with_advance(text))
     done = run_cli("check", tmp_path / file.name, env={"RABBITMQ_USER": "guest", "RABBITMQ_PASSWORD": "guest"})
     assert (done.returncode, done.stderr) == (0, "")

@@ -19,8 +19,7 @@ class Fleet:
     def __init__(self, site, bellhop, folder, *steps, arguments=None, config=None, word="line", **keys):
         self.site, self.bellhop, self.folder, self.name = site, bellhop, folder, site.name(word)
         self.steps = [{"name": name, **step} for name, step in zip("abcd", steps)]
-        self.pipeline = {key: value for key, value in {"steps": self.steps, "advance": "ack", **keys}.items()
-                         if value is not None}
+        self.pipeline = {"steps": self.steps, "advance": "ack", **keys}
         site.direct.call("exchange.declare", exchange=self.name, type="direct", durable=True)
         undos = [step["name"] + ".undo" for step in self.steps if step.get("undo")]
         for stop in [*(step["name"] for step in self.steps), *undos, "failed"]:

@@ -27,7 +27,8 @@ class HttpShop:
         for step in [*self.steps, "failed"]:
             self.direct.call("queue.declare", queue=self.queue(step), durable=True)
             self.direct.call("queue.bind", queue=self.queue(step), exchange=name, routing_key=step)
-        self.door = door({"pipelines": {name: {"steps": steps, **({"retry": retry} if retry else {})}},
+        self.door = door({"pipelines": {name: {"advance": "publish",
+                                               "steps": steps, **({"retry": retry} if retry else {})}},
                           "routes": [{"name": "orders", "slip": {"pipeline": name}}], **SHORT_DRAIN},
                          **{**PATIENT, **http})
         self.daemon = self.door.daemon

@@ -36,7 +36,7 @@ class Run:
     def pipelines(self, *modes):
         """A mode of None leaves the step a plain name."""
         steps = [{"name": step, "payload": mode} if mode else step for step, mode in zip(self.line.steps, modes)]
-        return {self.line.name: {"steps": steps}}
+        return {self.line.name: {"advance": "publish", "steps": steps}}
 
     def reopen(self):
         self.channel = slips.confirming(self.client)

@@ -34,14 +34,16 @@ def round_trip(channel):
 
 
 class Steps:
-    """Each of `steps` has the keys of one step, and `keys` are the pipeline's. The queues are classic."""
+    """Each of `steps` has the keys of one step, and `keys` are the pipeline's, whose `advance` is otherwise `publish`.
+    The queues are classic."""
 
     def __init__(self, site, bellhop, *steps, config=None, **keys):
         self.site = site
         self.line = slips.Line(site.direct, site.name("line"), *"abcd"[:len(steps)])
         self.name, self.queue = self.line.name, self.line.queue
         named = [{"name": name, **step} for name, step in zip(self.line.steps, steps)]
-        self.daemon = bellhop({"pipelines": {self.name: {"steps": named, **keys}}, **(config or {})})
+        self.daemon = bellhop({"pipelines": {self.name: {"advance": "publish",
+                                                         "steps": named, **keys}}, **(config or {})})
 
     def slip(self, step="a"):
         return slips.declared(self.line.steps, self.line.steps.index(step), RUN_ID)

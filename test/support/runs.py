@@ -61,7 +61,8 @@ class Tracked:
             site.direct.declare(self.queue(stop), durable=True)
             site.direct.call("queue.bind", queue=self.queue(stop), exchange=self.name, routing_key=stop)
         config = config or {}
-        self.config = {**config, "pipelines": {self.name: {"steps": steps, "track": True, **keys}},
+        self.config = {**config, "pipelines": {self.name: {"advance": "publish",
+                                                           "steps": steps, "track": True, **keys}},
                        "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": self.name},
                                    **(route or {})}],
                        "broker": {"url": f"{site.node.url}/{site.vhost}", "username": "guest", "password": "guest",

@@ -11,7 +11,8 @@ def shared_file(with_rules=False):
     for i in range(50):
         routes[i]["slip"] = {"pipeline": f"p{i}"}
     queues = {"queues": [{"match": f"q{i}.*", "retry": ["1s"]} for i in range(50)]} if with_rules else {}
-    return {"pipelines": {f"p{i}": {"steps": steps(), **rules} for i in range(50)}, "routes": routes, **queues}
+    return {"pipelines": {f"p{i}": {"advance": "publish",
+                                    "steps": steps(), **rules} for i in range(50)}, "routes": routes, **queues}
 
 
 def beside_shared_file(config):

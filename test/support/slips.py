@@ -12,6 +12,7 @@ from .amqp import Typed, decode_table
 from .rabbitmq import wait_until  # noqa: F401
 
 ROUTE, POSITION, RUN, ITINERARY = "x-acemq-route", "x-acemq-route-position", "x-acemq-route-id", "acemq-routing-slip"
+SENT_AT = "bellhop-sent-at"
 DECLARATIONS_WAIT_S = 4.99  # the 5 s that a connection or a reload waits for declarations, by a clock in milliseconds
 SHORT_LIVED = {"x-expires": Typed("l", 120000)}
 
@@ -30,7 +31,7 @@ class Line:
         return f"{self.name}.{step}"
 
     def config(self):
-        return {self.name: {"steps": self.steps}}
+        return {self.name: {"advance": "publish", "steps": self.steps}}
 
     def stops(self, *steps):
         return [stop(self.name, step, step) for step in steps or self.steps]
@@ -56,6 +57,11 @@ def itinerary(*steps, done=(), **unknown):
 def declared(steps, position=0, run=None):
     """The three headers of a declared route."""
     return {ROUTE: ",".join(steps), POSITION: Typed("l", position), RUN: run or str(uuid.uuid4())}
+
+
+def sent_at(delivery):
+    """The one header of a run's message whose value a test cannot know beforehand."""
+    return {SENT_AT: Typed("l", delivery.headers[SENT_AT])}
 
 
 def short_lived(channel, queue, **arguments):

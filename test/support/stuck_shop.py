@@ -27,7 +27,8 @@ class StuckShop:
         for step in ("validate", "reserve", "charge", "dispatch", "reserve.undo", "failed"):
             site.direct.declare(self.queue(step), durable=True)
             site.direct.call("queue.bind", queue=self.queue(step), exchange=name, routing_key=step)
-        self.config = {"broker": broker_of(site), "pipelines": {name: {"steps": STEPS, **options}},
+        self.config = {"broker": broker_of(site), "pipelines": {name: {"advance": "publish",
+                                                                       "steps": STEPS, **options}},
                        "routes": [{"name": "orders", "match": {"routing_key": "order"}, "slip": {"pipeline": name}}]}
 
     def queue(self, step):

@@ -40,8 +40,8 @@ constexpr const char* publish_footer =
 constexpr const char* receive_footer =
     "The running bellhop must have http.enabled, and the queue must be in http.consume. receive\n"
     "acknowledges the message once it has written the whole payload. On the queue of a pipeline's step,\n"
-    "that acknowledgement parks an unfinished run by default. With `advance: ack` the run continues, and\n"
-    "with `advance: reply` the attempt fails. To send a result to the next step, use `bellhop work`.\n"
+    "the run then continues with `advance: ack`, and ends with `advance: publish`. With `advance: reply`\n"
+    "the attempt fails. To send a result to the next step, use `bellhop work`.\n"
     "\n"
     "Exit codes: 0 done, 1 failure (the message stays in its queue), 2 wrong usage, 3 no message\n"
     "arrived.";

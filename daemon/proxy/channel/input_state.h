@@ -37,7 +37,7 @@ enum class InputState : uint8_t {
   awaits_resend,    // or another publish that is arriving or may come (settle/resends.h)
   awaits_late_hop,  // which its ack may have overtaken (match/ack_wait.h)
   awaits_reply,     // settle/replies.h
-  awaits_reload,    // which may give its step the `advance` that it lacks (settle/settler.h)
+  awaits_reload,    // which may give its step the `advance` of its plan header (settle/settler.h)
   awaits_commit,    // of its channel's transaction
 
   // Given back, or to be tried again.

@@ -29,6 +29,7 @@ uint64_t resend_wait_ms(const config::QueuePlan& plan, AckKind kind, bool is_red
 }
 
 bool may_overtake_hop(const AckFacts& ack, const WorkerHabits& habits) {
+  constexpr size_t bare_acks_max = 1024;
   BELLHOP_ASSERT(awaits_workers_hop(ack.plan), "only a step with advance: publish has late hops");
   if (ack.has_lease || ack.is_revoked) return false;
   if (ack.is_planned || habits.hops_apart(ack.plan.step)) return true;

@@ -66,7 +66,6 @@ struct AckFacts {
 };
 
 // Rule 3.
-inline constexpr size_t bare_acks_max = 1024;
 bool may_overtake_hop(const AckFacts& ack, const WorkerHabits& habits);
 
 // Rules 4 to 8.

@@ -34,7 +34,7 @@ class Pod:
         pathlib.Path(self.config).write_text(json.dumps({
             "listen": [{"unix": self.socket}], "broker": {"url": f"amqp://guest:guest@127.0.0.1:{bench.broker.port}"},
             "stores": {"claims": {"type": "filesystem", "path": str(folder / "store"), "retention": "3d"}},
-            "pipelines": {self.pipeline: {"declare": True, "track": True, "steps": STEPS}},
+            "pipelines": {self.pipeline: {"advance": "publish", "declare": True, "track": True, "steps": STEPS}},
             "routes": [{"name": "start", "match": {"exchange": "start"}, "slip": {"pipeline": self.pipeline}}]}))
 
     def start(self):

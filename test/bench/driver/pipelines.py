@@ -110,7 +110,7 @@ def q2(bench):
     pipelines = routes = ""
     for name, modes in MODES.items():
         steps = ", ".join(f"{{ name: {step}, payload: {mode} }}" for step, mode in zip(STEPS, modes))
-        pipelines += f"  {name}: {{ declare: true, steps: [{steps}] }}\n"
+        pipelines += f"  {name}: {{ declare: true, advance: publish, steps: [{steps}] }}\n"
         routes += f"  - {{ name: {name}, match: {{ exchange: start-{name} }}, slip: {{ pipeline: {name} }} }}\n"
     bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-payloads", logs_in=True,
                       extra=f"stores:\n  claims: {{ type: filesystem, path: {store} }}\n"

@@ -29,7 +29,7 @@ stores:
   claims: {{ type: filesystem, path: {store} }}
 claim_check: {{ store: claims }}
 pipelines:
-  steps: {{ steps: [one, two], declare: true }}
+  steps: {{ steps: [one, two], advance: publish, declare: true }}
 routes:
   - {{ name: steps, match: {{ exchange: steps-start }}, slip: {{ pipeline: steps }} }}
 http: {{ enabled: true, consume: ["#"], confirm_timeout: 2m }}

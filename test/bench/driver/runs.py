@@ -96,7 +96,7 @@ def bellhop_for_hops(bench, direct, queue_type, names, extra=""):
     """Serves a pipeline for each of the names, with `track` as they say."""
     pipelines = routes = ""
     for name, track in names.items():
-        pipelines += f"  {name}: {{ track: {json.dumps(track)}, steps: [one, two] }}\n"
+        pipelines += f"  {name}: {{ track: {json.dumps(track)}, steps: [one, two], advance: publish }}\n"
         routes += f"  - {{ name: {name}, match: {{ exchange: start-{name} }}, slip: {{ pipeline: {name} }} }}\n"
         direct.call("exchange.declare", exchange=name, type="direct", durable=True)
         for step in "one", "two":

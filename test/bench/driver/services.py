@@ -186,6 +186,7 @@ BELLHOP_STAMPS = {
     "slip": """\
 pipelines:
   bench-pipeline:
+    advance: publish
     steps: [one, two, three]
 routes:
   - name: bench

@@ -99,7 +99,7 @@ TEST_CASE("a file's path in place of a key is told how to read that file", "[con
 TEST_CASE("an example is found whatever the names and numbers in a path", "[config]") {
   CHECK(example_of("routes[12].match") == ", as in `match: { exchange: orders }`");
   CHECK(example_of("pipelines.orders.v2.steps") == ", as in `steps: [check, ship]`");
-  CHECK(example_of("pipelines.steps") == ", as in `orders: { steps: [check, ship] }`");
+  CHECK(example_of("pipelines.steps") == ", as in `orders: { advance: ack, steps: [check, ship] }`");
   CHECK(example_of("pipelines.p.steps[3]") == ", as in `- { name: check, advance: ack }`");
   CHECK(example_of("stores.a.region").empty());
 }

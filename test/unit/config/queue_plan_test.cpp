@@ -30,13 +30,14 @@ std::string rule_of(const RoutingTable& table, const std::string& queue) {
 const std::string shop = R"(
 pipelines:
   shop:
+    advance: publish
     retry: [10s, 1m]
     steps:
       - { name: validate, payload: read, retry: [] }
       - { name: reserve, payload: none, undo: true }
       - { name: charge, undo: true, retry: [1h] }
       - dispatch
-  plain: { steps: [one, two] }
+  plain: { steps: [one] }
 )";
 
 }  // namespace
@@ -62,10 +63,10 @@ TEST_CASE("a step has its own keys, else its pipeline's", "[config][queue_plan]"
 }
 
 TEST_CASE("one key on one step gives every step of the pipeline a rule", "[config][queue_plan]") {
-  const RoutingTable table(config_with("pipelines: { p: { steps: [{ name: a, payload: read }, b] } }"));
+  const RoutingTable table(config_with("pipelines: { p: { steps: [{ name: a, advance: publish }, b] } }"));
   CHECK(rule_of(table, "p.b") == "change");
   CHECK_FALSE(table.plan_for_queue("p.b")->may_start_undo);
-  const RoutingTable named(config_with("pipelines: { p: { steps: [{ name: a }, b] } }"));
+  const RoutingTable named(config_with("pipelines: { p: { steps: [{ name: a }] } }"));
   CHECK(rule_of(named, "p.a") == "no rule");
 }
 
@@ -84,7 +85,8 @@ TEST_CASE("an undo step has its step's retry, and never changes the payload", "[
 
 TEST_CASE("a pipeline's payload and undo are its steps' defaults", "[config][queue_plan]") {
   const auto config = config_with(
-      "pipelines: { p: { payload: none, undo: true, steps: [a, { name: b, undo: false, payload: change }, c] "
+      "pipelines: { p: { payload: none, undo: true, steps: [a, { name: b, undo: false, payload: change }, "
+      "c], advance: publish "
       "} }");
   CHECK(config->pipelines[0].undo_steps == Lines{"a.undo", "c.undo"});
   const RoutingTable table(config);
@@ -169,7 +171,8 @@ TEST_CASE("delays must end before a store removes the payload", "[config][queue_
       "stores: { a: { type: filesystem, path: /a, retention: 1h }, b: { type: memory } }\n"
       "claim_check: { store: b }\n";
   CHECK(errors_after_broker(stores + "queues: [{ match: q, retry: [30m, 29m] }]").empty());
-  CHECK(errors_after_broker(stores + "pipelines: { p: { retry: [30m, 30m], steps: [a, b] } }") ==
+  CHECK(errors_after_broker(stores +
+                            "pipelines: { p: { retry: [30m, 30m], steps: [a, b], advance: publish } }") ==
         Lines{"f:4:26: pipelines.p.retry: waits 1h in all, and store 'a' removes payloads after 1h, allowed: "
               "delays whose sum is below the retention"});
   CHECK(
@@ -177,7 +180,8 @@ TEST_CASE("delays must end before a store removes the payload", "[config][queue_
 }
 
 TEST_CASE("failed and .undo are reserved only in a pipeline with undo", "[config][queue_plan]") {
-  const RoutingTable table(config_with("pipelines: { p: { retry: [1s], steps: [a, a.undo, failed] } }"));
+  const RoutingTable table(
+      config_with("pipelines: { p: { retry: [1s], steps: [a, a.undo, failed], advance: publish } }"));
   CHECK(rule_of(table, "p.a.undo") == "change 1s");
   CHECK(rule_of(table, "p.failed") == "change 1s");
   CHECK(table.pipeline("p")->undo_step_of("a") == nullptr);
@@ -192,8 +196,10 @@ TEST_CASE("failed and .undo are reserved only in a pipeline with undo", "[config
 
 TEST_CASE("a name must leave room for those of its wait queues", "[config][queue_plan]") {
   const std::string step(255 - std::string("bellhop.wait.30s.p.").size(), 's');
-  CHECK(errors_after_broker("pipelines: { p: { retry: [30s], steps: [" + step + ", b] } }").empty());
-  CHECK(errors_after_broker("pipelines: { p: { retry: [30s], undo: true, steps: [" + step + ", b] } }") ==
+  CHECK(errors_after_broker("pipelines: { p: { retry: [30s], steps: [" + step + ", b], advance: publish } }")
+            .empty());
+  CHECK(errors_after_broker("pipelines: { p: { retry: [30s], undo: true, steps: [" + step +
+                            ", b], advance: publish } }") ==
         Lines{"f:2:53: pipelines.p.steps[0]: makes a queue name (bellhop.wait.30s.QUEUE) of 260 bytes, "
               "allowed: at most 255"});
   CHECK(errors_after_broker("queues: [{ retry: [30s], match: qqq" + step + " }]").size() == 1);
@@ -201,7 +207,7 @@ TEST_CASE("a name must leave room for those of its wait queues", "[config][queue
 
 TEST_CASE("keys without effect are warned of", "[config][queue_plan]") {
   const Lines warnings = load_text(R"(broker: { url: amqp://localhost }
-pipelines: { p: { steps: [a, { name: b, undo: true }] } }
+pipelines: { p: { steps: [a, { name: b, undo: true }], advance: publish } }
 queues: [{ match: "m.*" }, { match: m.a }, { match: q.dlq }]
 )",
                                    "f")
@@ -221,6 +227,7 @@ pipelines:
   p:
     timeout: 5m
     on_crash: requeue
+    advance: publish
     steps: [{ name: a, undo: true, timeout: 30s }, { name: b, timeout: off, on_crash: retry }, c]
   q: { steps: [d] }
 queues: [{ match: "*.*", timeout: 1h, on_crash: requeue }, { match: jobs, retry: [1s] }]
@@ -263,7 +270,7 @@ TEST_CASE("kept queues are classic unless the file says quorum", "[config][queue
 TEST_CASE("a retired step keeps its queue, rules and undo", "[config][queue_plan]") {
   const auto config = config_with(
       "pipelines: { p: { retry: [1s], steps: [{ name: a, retired: true, payload: none, undo: true }, "
-      "{ name: b, retired: false }, { name: c, retired: true }] } }");
+      "{ name: b, retired: false }, { name: c, retired: true }], advance: publish } }");
   CHECK(config->pipelines[0].steps == Lines{"a", "b", "c"});
   CHECK(config->pipelines[0].active_steps() == Lines{"b"});
   const RoutingTable table(config);

@@ -22,38 +22,46 @@ Lines warnings_of_reload(const std::string& before, const std::string& after, Li
 TEST_CASE("a reload warns of each step with rules that it removes", "[config][reload_warnings]") {
   const std::string only_a = "pipelines: { p: { steps: [a] } }";
   CHECK(
-      warnings_of_reload("pipelines: { p: { steps: [a, { name: b, payload: read }] } }", only_a) ==
+      warnings_of_reload("pipelines: { p: { steps: [a, { name: b, payload: read }], advance: publish } }",
+                         only_a) ==
       Lines{
           "step 'b' was removed from pipeline 'p', so older messages pass it without its rules and cannot be "
           "undone: keep it with `retired: true` until they have finished"});
-  CHECK(warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b, c] } }", only_a).size() == 2);
-  CHECK(warnings_of_reload("pipelines: { p: { steps: [a, b] } }\nqueues: [{ match: p.b, payload: none }]",
-                           only_a)
+  CHECK(warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b, c], advance: publish } }", only_a)
+            .size() == 2);
+  CHECK(warnings_of_reload(
+            "pipelines: { p: { steps: [a, b], advance: publish } }\nqueues: [{ match: p.b, payload: none }]",
+            only_a)
             .size() == 1);
 }
 
 TEST_CASE("a reload warns once of a whole pipeline", "[config][reload_warnings]") {
-  const Lines warnings = warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b] } }", "");
+  const Lines warnings =
+      warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b], advance: publish } }", "");
   REQUIRE(warnings.size() == 1);
   CHECK(warnings[0].starts_with("pipeline 'p' was removed"));
 }
 
 TEST_CASE("a step may be retired, and then removed, without a warning", "[config][reload_warnings]") {
-  const std::string retired = "pipelines: { p: { retry: [1s], steps: [a, { name: b, retired: true }] } }";
-  CHECK(warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b] } }", retired).empty());
+  const std::string retired =
+      "pipelines: { p: { retry: [1s], steps: [a, { name: b, retired: true }], advance: publish } }";
+  CHECK(warnings_of_reload("pipelines: { p: { retry: [1s], steps: [a, b], advance: publish } }", retired)
+            .empty());
   CHECK(warnings_of_reload(retired, "pipelines: { p: { retry: [1s], steps: [a] } }").empty());
 }
 
 TEST_CASE("a step without rules can strand runs too", "[config][reload_warnings]") {
   CHECK(
-      warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "pipelines: { p: { steps: [a, c] } }") ==
+      warnings_of_reload("pipelines: { p: { steps: [b] } }", "pipelines: { p: { steps: [c] } }") ==
       Lines{"step 'b' was removed from pipeline 'p', so older runs wait in 'p.b' once its worker stops: keep "
             "it with `retired: true` until they have finished"});
-  CHECK(warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "").size() == 1);
+  CHECK(warnings_of_reload("pipelines: { p: { steps: [b] } }", "").size() == 1);
 }
 
 TEST_CASE("each change to messages under way is a warning or a note", "[config][reload_warnings]") {
-  const auto steps = [](const std::string& list) { return "pipelines: { p: { steps: [" + list + "] } }"; };
+  const auto steps = [](const std::string& list) {
+    return "pipelines: { p: { steps: [" + list + "], advance: publish } }";
+  };
   const auto store = [](const std::string& keys) { return "stores: { s: { " + keys + " } }"; };
   const std::string directory = "type: filesystem, path: /a";
   struct Change {

@@ -44,8 +44,8 @@ std::shared_ptr<const Config> loaded(const std::string& yaml) {
 constexpr const char* model = R"(
 stores: { claims: { type: memory } }
 pipelines:
-  fulfilment: { steps: [validate, reserve, dispatch] }
-  returns: { steps: [validate, refund] }
+  fulfilment: { steps: [validate, reserve, dispatch], advance: publish }
+  returns: { steps: [validate, refund], advance: publish }
 routes:
   - name: europe
     match: { exchange: orders, routing_key: "order.#", headers: { region: eu, urgent: true, priority: 5 } }

@@ -209,11 +209,11 @@ TEST_CASE("pipelines", "[config]") {
 TEST_CASE("pipelines: a slip that could not start is refused here", "[config]") {
   std::string many = "pipelines: { p: { steps: [s0";
   for (int i = 1; i < 65; ++i) many += ", s" + std::to_string(i);
-  CHECK(errors_after_broker(many + "] } }") ==
+  CHECK(errors_after_broker(many + "], advance: ack } }") ==
         Lines{"f:2:26: pipelines.p.steps: a routing slip of 65 steps: at most 64 are allowed"});
   std::string wide = "pipelines: { p: { steps: [";
   for (int i = 0; i < 64; ++i) wide += (i ? ", s" : "s") + std::to_string(100 + i) + std::string(130, 'x');
-  CHECK(errors_after_broker(wide + "] } }") ==
+  CHECK(errors_after_broker(wide + "], advance: ack } }") ==
         Lines{"f:2:26: pipelines.p.steps: a routing slip of 8639 bytes: at most 8192 are allowed"});
 }
 

@@ -39,7 +39,7 @@ bool has(const std::string& text, const std::string& part) {
 }
 
 std::string with_steps(const std::string& steps) {
-  return "pipelines: { p: { steps: [" + steps + "] } }\n";
+  return "pipelines: { p: { steps: [" + steps + "], advance: publish } }\n";
 }
 
 }  // namespace
@@ -63,6 +63,34 @@ pipelines:
   CHECK(modes_of(table, "p.d.undo") == "publish read");
 }
 
+TEST_CASE("the error for a missing advance names the steps, and teaches each choice in a line",
+          "[config][advance]") {
+  const Lines errors =
+      errors_after_broker("pipelines: { p: { steps: [a, { name: b, advance: ack }, c, d] } }");
+  REQUIRE(errors.size() == 4);
+  CHECK(errors[0].starts_with("f:2:26: pipelines.p.steps: steps 'a', 'c' need `advance`"));
+  CHECK(errors[1].starts_with("  advance: ack "));
+  CHECK(errors[2].starts_with("  advance: reply "));
+  CHECK(errors[3].starts_with("  advance: publish "));
+}
+
+TEST_CASE("every step needs advance, but a last step only if a caller waits", "[config][advance]") {
+  const auto errors_of = [](const std::string& keys) {
+    return errors_after_broker("pipelines: { p: { " + keys + " } }");
+  };
+  for (const char* keys : {"steps: [a]", "steps: [{ name: a, advance: reply }, b]",
+                           "advance: ack, steps: [a, b]", "result: reply, advance: publish, steps: [a]"})
+    CHECK(errors_of(keys).empty());
+  for (const char* keys :
+       {"steps: [a, b]", "steps: [a, { name: b, advance: ack }]", "result: reply, steps: [a]",
+        "steps: [{ name: a, retired: true }, b]", "steps: [a, { name: b, retired: true }]",
+        "result: reply, steps: [{ name: z, advance: ack }, a]"})
+    CHECK(has(errors_of(keys).at(0), "step 'a' needs `advance`"));
+  // A wrong value is not also reported as a missing key.
+  CHECK(errors_of("advance: nack, steps: [a, b]").size() == 1);
+  CHECK(errors_of("steps: [{ name: a, advance: nack }, b]").size() == 1);
+}
+
 TEST_CASE("a payload mode that does not go with advance is refused, wherever it comes from",
           "[config][advance]") {
   CHECK(only_error(with_steps("{ name: a, advance: ack, payload: change }")) ==
@@ -70,7 +98,8 @@ TEST_CASE("a payload mode that does not go with advance is refused, wherever it 
         "allowed: payload: read or none on the step, or another advance");
   CHECK(
       has(only_error(with_steps("{ name: a, advance: reply, payload: read }")), "allowed: payload: change"));
-  CHECK(has(only_error("pipelines: { p: { payload: none, steps: [a, { name: b, advance: reply }] } }"),
+  CHECK(has(only_error("pipelines: { p: { payload: none, steps: [{ name: a, advance: ack }, { name: b, "
+                       "advance: reply }] } }"),
             "steps[1]: the pipeline's payload: none does not go with advance: reply"));
   CHECK(has(only_error("pipelines: { p: { advance: ack, payload: change, steps: [a] } }"),
             "the pipeline's payload: change does not go with the pipeline's advance: ack"));
@@ -95,6 +124,7 @@ pipelines:
   old: { steps: [other] }
   p:
     declare: true
+    advance: publish
     steps: [{ name: a, queue: old.scans, advance: ack, undo: true }, { name: b, queue: plain }, c]
 queues: [{ match: old.scans, retry: [1s] }]
 )");
@@ -129,7 +159,7 @@ TEST_CASE("a step's queue is nothing else", "[config][step_queue]") {
   const auto with_queue = [](const std::string& queue) {
     return "pipelines:\n  first: { steps: [{ name: x, queue: taken }] }\n"
            "  p: { steps: [{ name: a, retry: [1s], queue: '" +
-           queue + "' }, b] }\n  last: { undo: true, steps: [y, z] }";
+           queue + "' }, b], advance: publish }\n  last: { undo: true, steps: [y, z], advance: publish }";
   };
   for (const char* queue : {"taken", "p.b", "last.z", "last.y.undo", "last.failed"})
     CHECK(has(only_error(with_queue(queue)), "is also the"));
@@ -142,7 +172,8 @@ TEST_CASE("a step's queue is nothing else", "[config][step_queue]") {
 
 TEST_CASE("a shared step name is no concern where bellhop itself hops to it", "[config][advance]") {
   const auto warnings = [](const std::string& one, const std::string& other) {
-    return good("pipelines: { p: { steps: [" + one + ", s] }, q: { steps: [" + other + ", s] } }")
+    return good("pipelines: { p: { steps: [" + one + ", s], advance: publish }, q: { steps: [" + other +
+                ", s], advance: publish } }")
         .warnings.size();
   };
   CHECK(warnings("{ name: a, advance: ack }", "{ name: b, advance: reply }") == 0);

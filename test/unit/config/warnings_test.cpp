@@ -39,7 +39,8 @@ Lines warnings_of_file(const std::string& yaml, mode_t mode) {
 
 TEST_CASE("a step of two pipelines", "[config]") {
   CHECK(
-      warnings_after_broker("pipelines:\n  a: { steps: [one, two] }\n  b: { steps: [three, two] }\n") ==
+      warnings_after_broker("pipelines:\n  a: { steps: [one, two], advance: publish }\n  b: { steps: [three, "
+                            "two], advance: publish }\n") ==
       Lines{"f:4:23: pipelines.b.steps[1]: 'two' is also a step of pipeline 'a': the worker before it must "
             "name the pipeline, with the header bellhop-ack or with the pipeline's name as the routing key; "
             "bellhop refuses its hop otherwise"});

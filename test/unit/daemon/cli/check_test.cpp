@@ -73,7 +73,7 @@ stores:
   scratch: { type: memory }
 claim_check: { store: claims }
 pipelines:
-  fulfilment: { steps: [validate, reserve], declare: true }
+  fulfilment: { steps: [validate, reserve], advance: publish, declare: true }
 routes:
   - name: orders
     match: { exchange: orders, routing_key: "order.#", headers: { region: eu } }
@@ -143,8 +143,6 @@ broker cost   up to 4 connections with one client connection, 2 more for each fu
 admin         unix socket '/nowhere/admin.sock', mode 0600, for all commands
               this file is read again at `bellhop reload` or SIGHUP
 log           info, text
-notes         pipeline 'fulfilment' has no `advance` at step validate, so if a worker only acknowledges, its runs are parked
-                write `advance: ack` for an ordinary consumer, or `advance: publish` for a worker that publishes its result to bellhop.next
 warnings      )" +
           result.file +
           R"(:29:5: routes[3]: route 'late' never matches, because the first match wins: move it above 'audit', or remove it unless it is used by name
@@ -206,7 +204,7 @@ TEST_CASE("check of a file that is not there", "[cli]") {
 TEST_CASE("check says what happens at each step and in each queue with a rule", "[cli]") {
   const Checked result = checked(R"(
 broker: { url: amqp://localhost }
-pipelines: { p: { retry: [1s, 1m], steps: [{ name: a, payload: none, undo: true }, b] } }
+pipelines: { p: { retry: [1s, 1m], steps: [{ name: a, payload: none, undo: true }, b], advance: publish } }
 queues: [{ match: "m.*", payload: read }, { match: quiet }]
 )");
   for (const char* line : {"  step    queue     advance  payload  retries  then\n",
@@ -223,7 +221,7 @@ TEST_CASE("check says what becomes of crashes, hangs, retired steps and kept que
   const Checked result = checked(R"(
 broker: { url: amqp://localhost }
 kept_queues: quorum
-pipelines: { p: { steps: [{ name: a, retry: [1s], on_crash: requeue }, { name: old, retired: true }, b] } }
+pipelines: { p: { steps: [{ name: a, retry: [1s], on_crash: requeue }, { name: old, retired: true }, b], advance: publish } }
 queues: [{ match: slow, timeout: 5m }]
 )");
   for (const char* line : {"'p': a, b; not declared\n", "  retired, so only older runs go there: old\n",

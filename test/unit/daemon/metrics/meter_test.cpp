@@ -15,7 +15,7 @@ config::Config configured() {
   const config::Loaded out = config::load_text(R"(
 broker: { url: amqp://localhost }
 stores: { claims: { type: memory } }
-pipelines: { fulfilment: { steps: [validate, dispatch] }, returns: { steps: [validate] } }
+pipelines: { fulfilment: { steps: [validate, dispatch], advance: publish }, returns: { steps: [validate] } }
 routes: [{ name: orders, match: { exchange: orders } }, { name: audit, match: { exchange: audit } }]
 )",
                                                "f");
@@ -55,7 +55,7 @@ TEST_CASE("names keep their numbers when a configuration is read again", "[ops][
   const config::Config other = config::load_text(R"(
 broker: { url: amqp://localhost }
 stores: { more: { type: memory }, claims: { type: memory } }
-pipelines: { returns: { steps: [refund, validate] } }
+pipelines: { returns: { steps: [refund, validate], advance: publish } }
 routes: [{ name: new, match: { exchange: new } }, { name: audit, match: { exchange: audit } }]
 )",
                                                  "f")

@@ -14,9 +14,10 @@ using namespace bellhop;
 
 namespace {
 
+// The pipeline has no key, so its starts carry no time that could differ between two writes.
 const char* const starting_routes = R"(
 broker: { url: amqp://localhost }
-pipelines: { p: { steps: [ a, b ] } }
+pipelines: { p: { steps: [ a ] } }
 routes:
   - { name: slip, match: { exchange: slip }, slip: { pipeline: p } }
   - { name: stops, match: { exchange: stops }, slip: { itinerary: [ { exchange: x, routing_key: k } ] } }

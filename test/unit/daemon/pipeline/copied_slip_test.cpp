@@ -19,9 +19,9 @@ const config::RoutingTable& routes_with_slips() {
     config::Loaded loaded = config::load_text(R"(
 broker: { url: amqp://localhost }
 pipelines:
-  shop: { steps: [{ name: check, undo: true }, { name: wrap, retired: true }, pay, ship] }
-  mail: { steps: [{ name: old, retired: true }, { name: render, undo: true }, send] }
-  audit: { steps: [check, file] }
+  shop: { steps: [{ name: check, undo: true }, { name: wrap, retired: true }, pay, ship], advance: publish }
+  mail: { steps: [{ name: old, retired: true }, { name: render, undo: true }, send], advance: publish }
+  audit: { steps: [check, file], advance: publish }
 routes:
   - { name: shop, match: { exchange: orders }, slip: { pipeline: shop } }
   - { name: mail, match: { exchange: mails }, slip: { pipeline: mail }, stamp: { envelope: acemq } }

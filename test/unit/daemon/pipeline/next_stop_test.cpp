@@ -19,9 +19,9 @@ const config::RoutingTable& routing() {
     config::Loaded loaded = config::load_text(R"(
 broker: { url: amqp://localhost }
 pipelines:
-  orders: { steps: [validate, reserve, dispatch] }
-  returns: { steps: [validate, refund] }
-  gifts: { steps: [{ name: pick, retired: true }, wrap, { name: tie, retired: true }, post, { name: bill, retired: true }] }
+  orders: { steps: [validate, reserve, dispatch], advance: publish }
+  returns: { steps: [validate, refund], advance: publish }
+  gifts: { steps: [{ name: pick, retired: true }, wrap, { name: tie, retired: true }, post, { name: bill, retired: true }], advance: publish }
 slip: { allowed_exchanges: [orders-events, ""] }
 )",
                                               "test");

@@ -138,13 +138,13 @@ TEST_CASE("a route rewrites, adds headers that are absent, and leaves those that
 
 TEST_CASE("a route with a pipeline starts a slip, each with a run id of its own", "[stamp]") {
   Rig rig(R"(
-pipelines: { line: { steps: [one, two] } }
+pipelines: { line: { steps: [one] } }
 routes: [{ name: r, match: { exchange: orders }, slip: { pipeline: line } }]
 )");
   for (int run = 0; run < 2; ++run) {
     const std::string written = rig.write(complete);
     Buffer fields;
-    proto::put_field(fields, "x-acemq-route", "one,two");
+    proto::put_field(fields, "x-acemq-route", "one");
     proto::put_field(fields, "x-acemq-route-position", int64_t{0});
     proto::put_field(fields, "x-acemq-route-id", rig.next_id());
     CHECK(written == frames("line", "one", header_of(5, fields, 1, "m")));
@@ -161,7 +161,7 @@ TEST_CASE("a route with an itinerary starts it", "[stamp]") {
 
 TEST_CASE("a slip that is there stays, and says where the message goes", "[stamp]") {
   Rig rig(R"(
-pipelines: { line: { steps: [one, two] } }
+pipelines: { line: { steps: [one, two], advance: publish } }
 routes: [{ name: r, match: { exchange: orders }, slip: { pipeline: line } }]
 )");
   Buffer fields;

@@ -13,8 +13,8 @@ const config::RoutingTable& shop_routing() {
   static const config::RoutingTable table(std::make_shared<const config::Config>(config::load_text(R"(
 broker: { url: amqp://localhost }
 pipelines:
-  shop: { steps: [validate, { name: reserve, undo: true }, { name: charge, undo: true }, dispatch] }
-  plain: { steps: [one, two, three] }
+  shop: { steps: [validate, { name: reserve, undo: true }, { name: charge, undo: true }, dispatch], advance: publish }
+  plain: { steps: [one, two, three], advance: publish }
 )",
                                                                                                    "test")
                                                                                      .config));

@@ -7,7 +7,7 @@ namespace method = bellhop::proto::method;
 
 namespace {
 
-const char* const pipeline = "pipelines: { p: { steps: [ one, two ] } }\n";
+const char* const pipeline = "pipelines: { p: { steps: [ one, two ], advance: publish } }\n";
 
 // A session with one delivery of step one, tag 5, handed to the client; the broker has the pipeline's
 // exchange.

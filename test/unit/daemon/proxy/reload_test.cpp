@@ -120,7 +120,7 @@ TEST_CASE("a claim of a store that is not configured any more is held until it i
 
 TEST_CASE("a result goes on by the new configuration when its input came under the former one",
           "[session][reload]") {
-  Reloaded rig("pipelines: { p: { steps: [ one, two ] } }\n");
+  Reloaded rig("pipelines: { p: { steps: [ one, two ], advance: publish } }\n");
   rig.open_with_confirms();
   rig.client(consume(1, "p.one", "c"));
   rig.broker(named(1, method::basic_consume_ok, "c"));
@@ -128,7 +128,7 @@ TEST_CASE("a result goes on by the new configuration when its input came under t
   rig.to_client();
   rig.to_broker();
   const std::weak_ptr<const Snapshot> before = rig.state->snapshot;
-  rig.use_config("pipelines: { p: { steps: [ one, more, two ] } }\n");
+  rig.use_config("pipelines: { p: { steps: [ one, more, two ], advance: publish } }\n");
   CHECK(before.expired());
   Buffer fields;
   proto::put_field(fields, "bellhop-ack", int64_t{5});
@@ -139,13 +139,15 @@ TEST_CASE("a result goes on by the new configuration when its input came under t
 }
 
 TEST_CASE("without its pipeline a message that has no slip is refused", "[session][reload]") {
-  Reloaded rig("pipelines: { p: { steps: [ one, two ] }, o: { steps: [ six, two ] } }\n");
+  Reloaded rig(
+      "pipelines: { p: { steps: [ one, two ], advance: publish }, o: { steps: [ six, two ], advance: publish "
+      "} }\n");
   rig.open_with_confirms();
   rig.client(consume(1, "p.one", "c"));
   rig.broker(named(1, method::basic_consume_ok, "c"));
   rig.broker(deliver(1, "c", 5, "input"));
   rig.to_client();
-  rig.use_config("pipelines: { o: { steps: [ six, two ] } }\n");
+  rig.use_config("pipelines: { o: { steps: [ six, two ], advance: publish } }\n");
   Buffer fields;
   proto::put_field(fields, "bellhop-ack", int64_t{5});
   rig.client(publish(1, "bellhop.next", "", "result", false, "id-1", fields));
@@ -153,7 +155,9 @@ TEST_CASE("without its pipeline a message that has no slip is refused", "[sessio
 }
 
 TEST_CASE("a pipeline that is taken away and put back knows where its inputs stand", "[session][reload]") {
-  const std::string both = "pipelines: { p: { steps: [ one, two ] }, o: { steps: [ six, two ] } }\n";
+  const std::string both =
+      "pipelines: { p: { steps: [ one, two ], advance: publish }, o: { steps: [ six, two ], advance: publish "
+      "} }\n";
   Reloaded rig(both);
   rig.open_with_confirms();
   rig.client(consume(1, "p.one", "c"));
@@ -161,7 +165,7 @@ TEST_CASE("a pipeline that is taken away and put back knows where its inputs sta
   rig.broker(deliver(1, "c", 5, "input"));
   rig.to_client();
   rig.to_broker();
-  rig.use_config("pipelines: { o: { steps: [ six, two ] } }\n");
+  rig.use_config("pipelines: { o: { steps: [ six, two ], advance: publish } }\n");
   rig.use_config(both);
   Buffer fields;
   proto::put_field(fields, "bellhop-ack", int64_t{5});

@@ -87,7 +87,8 @@ std::vector<Buffer> sample_publishes() {
 // made equal.
 std::string effect_of(const std::string& route, const Buffer& frames, bool is_whole) {
   Rig rig(
-      "stamp: { message_id: keep, delivery_mode: keep }\npipelines: { p: { steps: [ a, b ] } }\n"
+      "stamp: { message_id: keep, delivery_mode: keep }\npipelines: { p: { steps: [ a, b ], advance: publish "
+      "} }\n"
       "spool: { path: /unused }\nclaim_check: { store: first }\nroutes: [ { name: r, " +
       route + " } ]\n");
   rig.state->uuids = proto::UuidGenerator([count = uint8_t{0}](std::span<uint8_t> bytes) mutable {
@@ -115,9 +116,10 @@ std::string effect_of(const std::string& route, const Buffer& frames, bool is_wh
     const auto terms = rig.state->standby.terms.take(1, number);
     effect += terms && terms->spools ? " spools" : " -";
   }
-  const std::string time = "x-acemq-first-seenl";
-  for (size_t at = effect.find(time); at != std::string::npos; at = effect.find(time, at + 1))
-    effect.erase(at + time.size(), sizeof(int64_t));
+  for (const std::string_view time : {"x-acemq-first-seenl", "bellhop-sent-atl"}) {
+    for (size_t at = effect.find(time); at != std::string::npos; at = effect.find(time, at + 1))
+      effect.erase(at + time.size(), sizeof(int64_t));
+  }
   return effect + " | " + std::to_string(rig.first->puts.size()) + " " +
          std::to_string(rig.second->puts.size());
 }

@@ -14,7 +14,7 @@ const char* const rules = R"(
 limits: { message_bytes: 1KiB }
 stamp: { message_id: keep, delivery_mode: keep }
 claim_check: { store: first, threshold: 200B }
-pipelines: { p: { steps: [ a, b ] } }
+pipelines: { p: { steps: [ a, b ], advance: publish } }
 slip: { allowed_exchanges: [ x ] }
 routes:
   - { name: plain, match: { exchange: e, routing_key: k } }

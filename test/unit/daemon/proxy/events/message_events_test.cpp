@@ -107,7 +107,7 @@ TEST_CASE("a listener sees publishes that are relayed, offloaded and refused", "
 
 TEST_CASE("a listener sees a tracked run start, or its start come back", "[events]") {
   Rig rig(
-      "pipelines: { p: { steps: [ one, two ], track: true } }\n"
+      "pipelines: { p: { steps: [ one, two ], advance: publish, track: true } }\n"
       "routes: [ { name: r, match: { exchange: e }, slip: { pipeline: p } } ]\n");
   Witness witness(rig);
   const auto start = [&rig] {
@@ -226,11 +226,17 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
   SECTION("an acknowledgement") {
     rig.acknowledge(1);
     rig.pass_ms(3000);  // it might have overtaken a hop
-    CHECK(witness.seen() == "Settled, Answered, AwaitsReload");
-    rig.shared.habits.note_step_hops("one");
-    rig.pass_ms(1000);
-    CHECK(witness.seen() == "AckedWithoutHop (ack), RunAbandoned, EndedEarly");
+    CHECK(witness.seen() == "Settled, Answered, AckedWithoutHop (ack), EndedEarly");
     CHECK(witness.run->work_ms == 30);
+  }
+  SECTION("an acknowledgement where the file's pipeline ends before the run does") {
+    config::Loaded loaded = config::load_text(
+        "broker: { url: 'amqp://user:secret@localhost', heartbeat: 0 }\npipelines: { p: { steps: [one] } }",
+        "test");
+    rig.use(rig.snapshot_of(std::make_shared<const config::Config>(std::move(loaded.config)), {}));
+    rig.acknowledge(1);
+    rig.pass_ms(3000);
+    CHECK(witness.seen() == "Settled, Answered, AckedWithoutHop (ack), RunAbandoned, EndedEarly");
   }
   SECTION("a reject") {
     rig.reject(1, false);

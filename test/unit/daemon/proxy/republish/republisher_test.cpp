@@ -49,7 +49,7 @@ struct Republishing {
     return outcomes.front();
   }
 
-  Rig rig{"pipelines: { p: { steps: [ one, two ] } }\n"};
+  Rig rig{"pipelines: { p: { steps: [ one, two ], advance: publish } }\n"};
   Outbox outbox;
   BrokerWriter to_broker{outbox};
   Channels channels{*rig.memory, rig.state->meter};

@@ -51,7 +51,7 @@ void play(WorkerRig& rig, const std::string& step, const std::vector<Act>& acts,
     const bool has_tag = rig.unsettled.contains(1);
     if (act == Act::ack && has_tag) rig.acknowledge(1);
     // The broker gets a bare ack only after the wait for an overtaken hop.
-    if (act == Act::ack && step.starts_with("payload: read")) rig.pass_ms(250);
+    if (act == Act::ack && step == "payload: read") rig.pass_ms(250);
     if (act == Act::nack && has_tag) rig.nack(1);
     if ((act == Act::reject || act == Act::drop) && has_tag) rig.reject(1, act == Act::reject);
     if (act == Act::hop) rig.hop(1, replies ? "result" : "");
@@ -78,8 +78,7 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
   const char* const given = std::getenv("BELLHOP_TEST_SEED");
   const auto seed = given != nullptr ? std::strtoul(given, nullptr, 10) : std::random_device{}();
   INFO("BELLHOP_TEST_SEED=" << seed);
-  const std::string step = GENERATE(as<std::string>{}, "payload: read", "payload: read, advance: publish",
-                                    "advance: ack", "advance: reply");
+  const std::string step = GENERATE(as<std::string>{}, "payload: read", "advance: ack", "advance: reply");
   INFO(step);
   std::mt19937_64 random(seed);
   const char* const wanted = std::getenv("BELLHOP_TEST_STORIES");
@@ -98,12 +97,7 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
     for (int deliveries = 0; deliveries < 8 && !rig.ready.empty(); ++deliveries) {
       play(rig, step, acts, deliveries % 2 != 0);
       rig.end_waits();
-      // Without `advance`, a run whose step has never hopped is kept although the broker has had its ack.
-      const bool keeps_acked = step == "payload: read" && !rig.shared.habits.has_hopped("one");
-      const size_t places = rig.ready.size() + rig.dead_letters.size() + rig.results.size() + rig.dropped;
-      // Only bellhop has that copy, so it is lost if the broker refuses it until its session has ended.
-      const bool is_refused = keeps_acked && places == 0 && std::ranges::count(acts, Act::refusal) != 0;
-      REQUIRE(places + (keeps_acked && !is_refused ? 0 : rig.done) == 1);
+      REQUIRE(rig.ready.size() + rig.dead_letters.size() + rig.results.size() + rig.done + rig.dropped == 1);
     }
     for (const auto* place : {&rig.ready, &rig.dead_letters}) {
       for (const ModelMessage& message : *place) REQUIRE(message.body == "job");
@@ -111,7 +105,7 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
     for (const ModelMessage& message : rig.results)
       REQUIRE(message.body == (step == "advance: reply" ? "result" : "job"));
     // Only a worker that makes its own hops can end a run by an acknowledgement.
-    if (!step.starts_with("payload: read")) REQUIRE(rig.done == 0);
+    if (step != "payload: read") REQUIRE(rig.done == 0);
     const auto has = [&acts](Act act) { return std::ranges::find(acts, act) != acts.end(); };
     // Only the configuration without `declare` leaves a reject to the broker.
     if (!has(Act::reload)) REQUIRE(rig.dropped == 0);

@@ -27,9 +27,11 @@ class WorkerRig : public Rig {
  public:
   static constexpr std::string_view queue = "p.one";
 
-  // `keys` are the pipeline's, and `step_keys` those of its first step.
+  // `keys` are the pipeline's, and `step_keys` those of its first step. The pipeline's `advance` is
+  // `publish` unless `keys` has one.
   static std::string yaml(const std::string& keys, const std::string& step_keys = {}) {
-    return "pipelines: { p: { steps: [{ name: one, " + step_keys + " }, two], " + keys + " } }\n";
+    const std::string advance = keys.contains("advance:") ? "" : "advance: publish, ";
+    return "pipelines: { p: { steps: [{ name: one, " + step_keys + " }, two], " + advance + keys + " } }\n";
   }
   explicit WorkerRig(const std::string& keys, const std::string& step_keys = {})
       : Rig(yaml(keys, step_keys)) {

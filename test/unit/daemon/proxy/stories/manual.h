@@ -42,7 +42,7 @@ inline constexpr std::string_view unconfirmed_publishes =
 inline constexpr std::string_view early_ack =
     "daemon/proxy/match/ack_wait.h: rule 10; prevented by In a pipeline, follow the rules for workers";
 inline constexpr std::string_view worker_stops = "daemon/proxy/settle/lost_workers.h: rule 9";
-inline constexpr std::string_view nacked_hop = "daemon/proxy/settle/settler.h: rule 8";
+inline constexpr std::string_view nacked_hop = "daemon/proxy/settle/settler.h: rule 7";
 inline constexpr std::string_view another_login = "daemon/proxy/settle/write_tests.h: rule 7";
 inline constexpr std::string_view several_hops = "daemon/proxy/match/hop_match.h: rule 17";
 inline constexpr std::string_view unconfirmed_losses =
@@ -65,7 +65,7 @@ inline constexpr std::string_view slow_close = "daemon/proxy/settle/lost_workers
 inline constexpr std::string_view unstored_reply = "daemon/proxy/settle/replies.h: rule 3";
 inline constexpr std::string_view missing_reply = "daemon/proxy/settle/replies.h: rule 2";
 inline constexpr std::string_view counted_deliveries = "daemon/proxy/deliver/redeliveries.h: rule 2";
-inline constexpr std::string_view changed_advance = "daemon/proxy/settle/settler.h: rule 6";
+inline constexpr std::string_view changed_advance = "daemon/proxy/settle/settler.h: rule 5";
 inline constexpr std::string_view unknown_step = "daemon/proxy/deliver/arrivals.h: rule 3";
 inline constexpr std::string_view unknown_last_step = "daemon/proxy/settle/disposal.h: rule 3";
 inline constexpr std::string_view parked_sooner = "daemon/proxy/deliver/fetcher.h: rule 3";

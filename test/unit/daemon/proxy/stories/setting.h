@@ -45,11 +45,11 @@ struct File {
     const auto key = [](const std::string& name, const std::string& value) {
       return value.empty() ? "" : ", " + name + ": " + value;
     };
-    return "{ p: { declare: true" + key("result", result) + key("track", track) + ", steps: [" + before +
-           "{ name: one" + key("advance", advance) + key("payload", payload) + key("retry", retry) +
-           key("timeout", timeout) + key("own_retries", own_retries) + key("queue", queue) +
-           key("fails_to", fails_to) + key("undo", undo) + key("on_timeout", on_timeout) + " }" + after +
-           "] }" + other_pipeline + " }";
+    return "{ p: { declare: true, advance: publish" + key("result", result) + key("track", track) +
+           ", steps: [" + before + "{ name: one" + key("advance", advance) + key("payload", payload) +
+           key("retry", retry) + key("timeout", timeout) + key("own_retries", own_retries) +
+           key("queue", queue) + key("fails_to", fails_to) + key("undo", undo) +
+           key("on_timeout", on_timeout) + " }" + after + "] }" + other_pipeline + " }";
   }
 };
 

@@ -52,7 +52,7 @@ class Story {
   void has_fitting_pipeline() {
     File other = setting_.file;
     other.before.clear();
-    other.other_pipeline = ", q: { steps: [zero, one, two] }";
+    other.other_pipeline = ", q: { advance: publish, steps: [zero, one, two] }";
     first_file_ = other.yaml();
   }
   void has_longer_retry() {
