@@ -24,6 +24,7 @@ def with_retention(bellhop, folder, retention="1h", **more):
 def test_of_two_sidecars_on_a_directory_one_removes_what_is_old(bellhop, tmp_path):
     folder = tmp_path / "claims"
     folder.mkdir()
+    (folder / ".bellhop-store").touch()
     old = [aged(folder, b"old", 2 * HOUR) for _ in range(20)]
     young = aged(folder, b"young", HOUR // 2)
     first, second = with_retention(bellhop, folder), with_retention(bellhop, folder)
@@ -36,6 +37,7 @@ def test_of_two_sidecars_on_a_directory_one_removes_what_is_old(bellhop, tmp_pat
 def test_a_message_whose_object_is_past_its_age_is_parked_and_a_younger_one_is_delivered(bellhop, broker, name, tmp_path):
     folder = tmp_path / "claims"
     folder.mkdir()
+    (folder / ".bellhop-store").touch()
     side = Side(broker, name())
     old, young = aged(folder, b"old", 2 * HOUR), aged(folder, b"young", HOUR // 2)
     daemon = with_retention(bellhop, folder)

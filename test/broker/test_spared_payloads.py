@@ -2,12 +2,13 @@
 
 import json
 import os
+import shutil
 import uuid
 
 import pytest
 
 from support.bellhop import run_cli
-from support.claims import Marker, body_of, claim, put_object
+from support.claims import body_of, claim, put_object
 from support.fleet import directory
 from support.payloads import DAY_S
 from support.rabbitmq import wait_until
@@ -46,17 +47,54 @@ def command(daemon, *words):
     return done.stdout + done.stderr
 
 
-def test_a_first_start_leaves_other_programs_files(sidecar, folder):
+def test_a_sweep_leaves_names_that_bellhop_never_gives(sidecar, folder):
     foreign = [uuid.uuid4().hex, uuid.uuid4().hex + ".partial", uuid.uuid4().hex + ".zst", str(uuid.uuid4()).upper(),
                str(uuid.uuid5(uuid.NAMESPACE_URL, "a report"))]
     for name in foreign:
         put_object(folder, b"somebody's", name)
+    (folder / ".bellhop-store").touch()
     put_object(folder, b"expired")
     let_pass(folder, 40)
     daemon = sidecar(retention="30d")
     daemon.wait_log("retention store=claims removed=1 ")
     command(daemon, "sweep", "claims", "--older-than", "30d")
     assert payloads(folder) == sorted(foreign)
+
+
+def test_files_that_are_older_than_the_store_stay_until_older_than_is_given(sidecar, folder):
+    foreign = sorted([str(uuid.uuid4()), f"{uuid.uuid4()}.zst", f"{uuid.uuid4()}.partial"])
+    for name in foreign:
+        put_object(folder, b"somebody's", name)
+    let_pass(folder, 40)
+    daemon = sidecar(retention="30d")
+    daemon.wait_log("retention store=|old files stay")
+    assert payloads(folder) == foreign
+
+    put_object(folder, b"expired")
+    said = sweep_after(daemon, folder, 40)
+    assert payloads(folder) == foreign and "1 objects older than 30d" in said and "--older-than" in said
+    command(daemon, "sweep", "claims", "--older-than", "30d")
+    assert payloads(folder) == []
+
+
+@pytest.mark.parametrize("change", ["the marker is touched", "the store is copied with its dates"])
+def test_one_date_before_the_markers_spares_no_payload(sidecar, folder, change):
+    daemon, marker = sidecar(retention="30d", start=False), folder / ".bellhop-store"
+    marker.touch()
+    key = put_object(folder, b"expired")
+    let_pass(folder, 40)
+    if "touched" in change:
+        marker.touch()
+    else:
+        original = folder.rename(folder.with_name("original"))
+        folder.mkdir()
+        shutil.copy2(original / key, folder)
+        (original / "clock").touch()
+        wait_until(lambda: (original / "clock").touch() or
+                   (original / "clock").stat().st_mtime_ns > (folder / key).stat().st_ctime_ns, what="a later time")
+        shutil.copy2(original / marker.name, folder)
+    command(daemon, "sweep", "claims")
+    assert payloads(folder) == []
 
 
 def test_a_neighbour_leaves_the_payloads_of_a_writer_without_a_retention(sidecar, site, folder):
@@ -146,14 +184,10 @@ def test_a_payload_in_two_queues_stays_until_both_messages_are_discarded(sidecar
 def test_a_message_that_is_parked_while_its_store_is_away_keeps_its_payload(sidecar, site, folder):
     queue, daemon = site.queue(), sidecar({"consume": {"hold_max": "1s"}}, retention="30d")
     site.put(queue, claim(put_object(folder, LARGE)))
-    daemon.store_path = folder
-    marker = Marker(daemon)
-    marker.remove()
     away = folder.rename(folder.with_name("away"))
     site.worker(daemon, queue)
     site.wait_count(f"{queue}.parked", 1)
     away.rename(folder)
-    marker.restore()
     wait_until(lambda: records(folder), what="the record")
     sweep_after(daemon, folder, 40)
     assert len(payloads(folder)) == 1

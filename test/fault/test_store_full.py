@@ -49,6 +49,7 @@ def test_retention_makes_room_on_a_disk_that_is_full(bellhop, tmp_path, lacks, h
 def test_retention_needs_no_more_of_a_mount_than_payloads_do(bellhop, tmp_path, faults):
     old = tmp_path / "claims" / "0f8fad5b-d9cb-469f-a165-70867728950e"
     old.parent.mkdir()
+    (old.parent / ".bellhop-store").touch()
     old.touch()
     os.utime(old, (1, 1))
     disk = FailingDisk(tmp_path)

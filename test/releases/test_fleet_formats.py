@@ -99,8 +99,9 @@ def test_a_retention_record_protects_payloads_from_a_shorter_retention(site):
     payloads, store = site.daemon.objects(), site.folder / "claims"
     site.daemon.stop()
     shorter = Bellhop(site.config(retention="3d"), folder=site.folder / "other", start=False).config_path
+    then = time.time() - 10 * 86400  # the same for all, so that no payload is older than the marker
     for path in store.iterdir():
-        os.utime(path, (time.time() - 10 * 86400,) * 2)
+        os.utime(path, (then, then))
     assert run_cli("sweep", "claims", "--config", shorter).returncode == 0
     assert site.daemon.objects() == payloads and payloads
     (store / RETENTION_RECORD).unlink()

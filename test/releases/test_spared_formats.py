@@ -20,6 +20,7 @@ def let_pass(path, days):
 def test_stored_records_and_lasting_keys_are_understood(bellhop, site, tmp_path):
     folder = tmp_path / "claims"
     store = directory(folder, retention="30d")
+    (folder / ".bellhop-store").touch()
     for name, days in AGES_IN_DAYS.items():
         (folder / name).write_bytes(b"" if name.startswith(".") else b"recorded")
         let_pass(folder / name, days)

@@ -10,6 +10,10 @@
 // It touches nothing else in the directory, nothing younger, nothing that a longer retention may cover,
 // no lasting payload (proto/claim_frame.h), and none of a failed message (failure_records.h).
 //
+// A file that was both created and last changed before the store's marker may be another program's. It stays,
+// with a warning, unless --older-than is given. So a store whose marker was made anew needs one sweep by
+// hand. A mount without birth times, and a store without a marker, have no such protection.
+//
 // Ages are measured by the filesystem's clock. An object that is dated more than 5 minutes ahead of it is
 // kept, with a warning. A retention record that is restored from a backup with today's date also covers newer
 // payloads; --older-than ignores the records. If the lock file is a hard link, or is no regular file, every
@@ -36,7 +40,7 @@ struct SweepRule {
   std::optional<std::chrono::seconds> age_max;  // of objects; unset: only unfinished files are removed
   std::chrono::seconds pause{0};                // a directory that was swept so recently is left alone
   bool dry_run = false;                         // counts, and removes nothing
-  bool overrides_records = false;               // of retentions, and lasting payloads
+  bool overrides_records = false;               // of retentions, lasting payloads and the marker's date
   bool removes_failed = false;
   StoreUsage* usage = nullptr;  // gets each object that is listed
 };
@@ -47,6 +51,7 @@ struct SweepCounts {
   uint64_t kept = 0;                // objects that are younger, or spared
   uint64_t lasting = 0;             // part of `kept`: old, but their writer had no retention
   uint64_t of_failed_messages = 0;  // likewise: old, but a failed or replayed message needs them
+  uint64_t older_than_marker = 0;   // objects, which are part of `kept`, and unfinished files
   uint64_t failed = 0;              // could not be removed; `failure` says why, of the last
   std::string failure;
   // A clock was wrong somewhere. bellhop does not believe such a lock file. Such objects are part of `kept`,

@@ -261,6 +261,7 @@ TEST_CASE("a store with retention sweeps by itself, and stops at once") {
   config::FilesystemStore config;
   config.path = directory.path();
   config.retention_ms = 60000;
+  write_file(directory.file(marker_name), {});
   write_aged(directory, old_key, 120s);
   auto store = start_store("claims", config);
   REQUIRE(store.ok());
