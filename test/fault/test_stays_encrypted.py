@@ -59,11 +59,16 @@ class Desk:
     def run(self, *words, code=0):
         done = run_cli(*words, "--config", self.daemon.config_path, timeout=120)
         assert done.returncode == code, done
-        return done.stderr
+        return done.stdout + done.stderr
 
     def replay(self, body, *words, code=0):
         (self.folder / "new").write_bytes(body)
         return self.run("replay", self.dead, "--body", self.folder / "new", *words, code=code)
+
+    def use_stores(self, **stores):
+        """Changes the file for the commands. The sidecar does not read it again."""
+        config = json.loads(self.daemon.config_path.read_text())
+        self.daemon.config_path.write_text(json.dumps({**config, "stores": {**config["stores"], **stores}}))
 
     def suffixes(self, name):
         return [each.suffix for each in (self.folder / name).glob("[!.]*")]
@@ -89,12 +94,42 @@ def test_the_destinations_rule_applies_if_it_is_as_safe(desk, store, key, marks)
     assert len(here.suffixes("plain")) == len(here.suffixes("own")) == 1
 
 
-def test_a_failed_store_that_cannot_encrypt_is_not_written_in_the_clear(desk, store, key):
+def test_a_failed_store_without_recipients_encrypts_the_correction(desk, store, key):
     here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age")),
                  "failed": store("failed", encrypt={"identities": [key.identity]})}, failed_store="failed")
-    assert "would go unencrypted to store 'plain'" in here.replay(SECRET * 5000, "--dry-run")
-    assert "store 'failed' has no encrypt.recipients" in here.replay(SECRET * 5000)
-    assert (here.suffixes("plain"), here.suffixes("failed")) == ([""], [".age"])
+    assert "warning" not in here.replay(SECRET * 5000, "--dry-run") + here.replay(SECRET * 5000)
+    assert (here.suffixes("plain"), here.suffixes("failed")) == ([], [".age"] * 2)
+    assert here.consumer.deliver().body == SECRET * 5000
+
+
+@pytest.mark.parametrize("body", [SECRET, SECRET * 5000], ids=["below the threshold", "above it"])
+def test_a_file_with_only_identities_encrypts_the_correction_for_those(desk, store, key, body):
+    here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age"))})
+    here.use_stores(own=store("own", encrypt={"identities": [key.identity]}))
+    here.replay(body)
+    assert (here.suffixes("plain"), here.suffixes("own")) == ([], [".age"] * 2)
+    assert here.consumer.deliver().body == body
+
+
+def test_the_own_stores_recipients_come_before_the_destinations_identities(desk, store, key, tmp_path):
+    here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age"))})
+    (tmp_path / "other").mkdir()
+    here.use_stores(plain=store("plain", encrypt={"identities": [Key.make(tmp_path / "other").identity]}))
+    here.replay(SECRET * 5000)
+    assert here.suffixes("plain") == [] and here.consumer.deliver().body == SECRET * 5000
+
+
+@pytest.mark.parametrize("body", [SECRET, SECRET * 5000], ids=["below the threshold", "above it"])
+def test_a_file_without_keys_sends_nothing_until_it_has_the_recipients(desk, store, key, body):
+    here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age"))})
+    here.use_stores(own=store("own"))
+    for words in ["--dry-run"], []:
+        assert "encrypt.recipients" in here.replay(body, *words, code=1)
+    here.side.wait_count(1, here.dead)
+    assert (here.suffixes("plain"), here.suffixes("own")) == ([], [".age"])
+    here.use_stores(own=store("own", **settings(key, "~age", reads=False)))
+    here.replay(body)
+    assert here.suffixes("own") == [".age"] * 2 and here.consumer.deliver().body == body
 
 
 def test_a_saved_payload_that_is_stored_again_in_the_clear_is_a_warning(desk, store, key, tmp_path):
@@ -106,12 +141,12 @@ def test_a_saved_payload_that_is_stored_again_in_the_clear_is_a_warning(desk, st
     assert "is stored again unencrypted" in here.run("replay", "--from", tmp_path / "saved")
 
 
-def test_an_own_store_that_refuses_the_correction_is_a_warning(desk, store, key, tmp_path):
+def test_nothing_is_sent_if_the_own_store_refuses_the_correction(desk, store, key, tmp_path):
     here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age"))})
     (tmp_path / "own/.bellhop-store").unlink()
-    said = here.replay(SECRET)
-    assert "goes unencrypted through the broker" in said and "store 'own' has refused it" in said
-    assert here.consumer.deliver().body == SECRET
+    assert "store 'own' has refused it" in here.replay(SECRET, code=1)
+    here.side.wait_count(1, here.dead)
+    assert here.suffixes("plain") == []
 
 
 def test_a_correction_that_is_too_large_for_the_broker_goes_to_the_claims_store(desk, store, tmp_path):

@@ -42,8 +42,8 @@ class ObjectSearch {
 
   // Null: there is none of that name.
   StoreBackend* store_named(const std::string& name) const;
-  // Whether the store of that name encrypts what is written to it.
-  bool encrypts(const std::string& name) const;
+  // Empty if there is no store of that name.
+  config::Encryption keys_of(const std::string& name) const;
   // What each store has under a key, those that a delivery may be fetched from first. Waits.
   std::vector<FoundObject> everywhere(const std::string& key);
   // For each claim the first store that has its object; if none has, what the most telling one said: one that
