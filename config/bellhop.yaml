@@ -211,6 +211,7 @@ queues:
     timeout: 5m                     # default: off; a consumer's oldest delivery fails after this time
     on_timeout: close_channel       # default; close_connection: for libraries that recover only connections
     text_headers: false             # default; true: consumers get every header as text
+    plain_results: false            # default; true: the result of an encrypted input may be stored unencrypted
   - match: audit
     payload: none                   # default: change; read: the next step gets the payload that this one got;
                                     # none: the same, but the worker gets an empty body

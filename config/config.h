@@ -256,7 +256,6 @@ struct Habits {
   bool retries_by_dead_letter = false;       // own_retries: dead_letter
   std::optional<std::string> routing_key;
   ErrorReply error_reply;
-  bool has_plain_results = false;  // they need no encryption, even if their input had it
   bool operator==(const Habits&) const = default;
 };
 
@@ -270,9 +269,10 @@ struct QueueOptions {
   Habits habits = {};                       // only of a step
   std::optional<OnTimeout> on_timeout = {};
   std::optional<bool> text_headers = {};
+  std::optional<bool> plain_results = {};
   bool has_any() const {
     return retry_ms || payload || on_crash || timeout_ms || advance || habits != Habits{} || on_timeout ||
-           text_headers;
+           text_headers || plain_results;
   }
   bool operator==(const QueueOptions&) const = default;
 };

@@ -105,7 +105,6 @@ Habits read_habits(Section& step, Advance advance) {
     if (value->is_mapping() && advance != Advance::reply)
       value->error("has no reply to look at, allowed: on a step with advance: reply");
   }
-  step.read("plain_results", habits.has_plain_results);
   return habits;
 }
 

@@ -1,4 +1,4 @@
-// The keys of a step that describe its worker: own_retries, routing_key, error_reply and plain_results.
+// The keys of a step that describe its worker: fails_to, own_retries, routing_key and error_reply.
 #pragma once
 
 #include "config/config.h"

@@ -44,6 +44,7 @@ struct QueuePlan {
   bool replies_by_exchange = false;  // likewise
   OnTimeout on_timeout = OnTimeout::close_channel;
   bool text_headers = false;
+  bool has_plain_results = false;  // they need no encryption, even if their input had it
 
   // The queue is part of its pipeline's topology.
   bool is_pipelines_queue() const { return !step.empty() && !is_existing_queue; }

@@ -26,11 +26,10 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
     for (const std::string& step : *steps) {
       const QueuePlan plan = plan_of_step(pipeline, step, config.queues);
-      const auto& [fails_to, exchanges, by_dead_letter, routing_key, error_reply, has_plain_results] =
-          plan.habits;
+      const auto& [fails_to, exchanges, by_dead_letter, routing_key, error_reply] = plan.habits;
       if (plan.on_timeout != OnTimeout::close_channel) add("on_timeout");
       if (plan.text_headers) add("text_headers");
-      if (has_plain_results) add("plain_results");
+      if (plan.has_plain_results) add("plain_results");
       for (const std::string& text : {step, plan.queue, routing_key.value_or(step), error_reply.name})
         add(text);
       add_numbers(pipeline.is_retired(step), plan.advance, plan.payload, plan.on_crash, plan.timeout_ms,

@@ -9,10 +9,11 @@ from support.bellhop import Bellhop
 from support.rabbitmq import free_port
 
 FORMS = [{"json": "error"}, {"header": "error"}, {"type": "error"}]
-OF_QUEUES = {"retry": [[], ["1s", "5m"]], "on_crash": ["retry", "requeue"], "timeout": ["off", "90s"],
-             "on_timeout": ["close_channel", "close_connection"], "text_headers": [False, True],
-             "payload": ["none", "read", "change"]}
-INHERITED = {**OF_QUEUES, "advance": ["publish", "ack", "reply"], "undo": [False, True]}
+OF_ALL = {"retry": [[], ["1s", "5m"]], "on_crash": ["retry", "requeue"], "timeout": ["off", "90s"],
+          "on_timeout": ["close_channel", "close_connection"], "text_headers": [False, True],
+          "payload": ["none", "read", "change"]}
+OF_QUEUES = {**OF_ALL, "plain_results": [False, True]}
+INHERITED = {**OF_ALL, "advance": ["publish", "ack", "reply"], "undo": [False, True]}
 OF_PIPELINES = {**INHERITED, "declare": [False, True], "dead_letter": [False, True], "track": [False, True],
                 "envelope": ["none", "acemq"], "result": ["discard", "reply"],
                 "reply_address": ["queue", "exchange_and_key"], "failure_reply": FORMS}

@@ -71,7 +71,7 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);
   }
-  if (const config::Store* const store = note_encrypted_input(state, channel, header))
+  if (const config::Store* const store = note_run_input(state, channel, header))
     run->encrypted_store = store->name;
   const std::string_view planned = header.plan.value_or("");
   run->is_planned = plan.advance == config::Advance::publish && !planned.empty() &&

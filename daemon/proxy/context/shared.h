@@ -11,6 +11,7 @@
 #include "daemon/base/recent_hashes.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
+#include "daemon/proxy/context/itinerary_inputs.h"
 #include "daemon/proxy/context/kept_body.h"
 #include "daemon/proxy/context/late_senders.h"
 #include "daemon/proxy/context/session_memory.h"
@@ -37,6 +38,7 @@ struct Shared : MessageOutlets {
   RecentHashes retrying_steps;    // the queues of which the log has said that they may need own_retries
   RecentHashes encrypted_inputs;  // see channel/encrypted_inputs.h
   RecentHashes temporary_queues, auto_delete_queues;  // see SessionState::note_declared()
+  ItineraryInputs itinerary_inputs;
   InputIndex input_index;
   WorkerHabits habits;
   StorePlaces store_places;

@@ -265,8 +265,8 @@ Arrivals::Next Arrivals::take_input(Channel& channel, Input input, Attempt& atte
   // No rule applies in a transaction, but an ack there still depends on its hop.
   if (!out.no_ack && !out.settle_when_handed && out.plan != nullptr)
     input.run = run_of_arrival(state_, channel, attempt.header);
-  if (input.run == nullptr && (attempt.header.is_in_run() || attempt.header.itinerary))
-    note_encrypted_input(state_, channel, attempt.header);
+  if (input.run == nullptr && attempt.header.is_in_run()) note_run_input(state_, channel, attempt.header);
+  if (attempt.header.itinerary) input.has_plain_stops = note_itinerary_input(state_, channel, attempt.header);
   if (is_input && out.plan != nullptr) {
     // The worker of a step that was removed may still leave the payload out.
     const bool is_removed_step = input.run != nullptr && out.plan->step.empty();

@@ -285,3 +285,16 @@ TEST_CASE("a pipeline needs a step that is not retired", "[config][queue_plan]")
         Lines{"f:2:26: pipelines.p.steps: has only retired steps, allowed: at least one step without "
               "`retired: true`"});
 }
+
+TEST_CASE("plain_results comes from the step, or else from the queue's entry", "[config]") {
+  const RoutingTable table(config_with(R"(
+pipelines:
+  p: { advance: publish, steps: [{ name: a, plain_results: false }, { name: b, undo: true }, c] }
+queues:
+  - { match: other, retry: [1s] }
+  - { match: "#", plain_results: true }
+)"));
+  for (const char* queue : {"p.b", "redact"}) CHECK(table.plan_for_queue(queue)->has_plain_results);
+  for (const char* queue : {"p.a", "p.b.undo", "other"})
+    CHECK_FALSE(table.plan_for_queue(queue)->has_plain_results);
+}
