@@ -21,6 +21,7 @@
 // Stores, broker and losses:
 // - `stores[].id` is the store's id. For a directory, `stores[].disk` has the size and the free space of its
 //   disk.
+// - `stores[].loses_failed_payloads` is true for a directory that `status` reports as `READ-ONLY`.
 // - `stores[].failure` is present if the store's latest operation failed. It has the members `operation`,
 //   `at` and `reason`.
 // - `stores[].failed_uploads` counts the uploads that have failed since the latest one that succeeded. It has

@@ -19,6 +19,7 @@ struct DiskSpace {
 
   uint64_t size_bytes = 0, free_bytes = 0;  // the size is never 0
   uint64_t inodes = 0, free_inodes = 0;     // both 0: the filesystem has no such limit
+  bool is_read_only = false;  // the mount or the permissions let this process create no file there
 
   // Of the bytes or the inodes, whichever is higher.
   uint64_t used_percent() const;

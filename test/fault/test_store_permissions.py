@@ -8,8 +8,9 @@ import pytest
 from support.bellhop import Bellhop, binary
 from support.certificates import shared_authority
 from support.claims import Consumer, Side, body_of
+from support.fleet import status_of
 from support.publishing import publisher
-from support.rabbitmq import TLS
+from support.rabbitmq import TLS, wait_until
 
 MIB = 1 << 20
 NOBODY = 65534
@@ -83,6 +84,16 @@ def test_a_folder_that_may_only_be_read_takes_no_objects_and_still_gives_them(da
     up.channel.publish("", side.queue, body_of(4 * MIB))
     up.channel.expect("basic.ack", delivery_tag=5)
     assert consumer.deliver().body == body_of(4 * MIB)
+
+
+def test_status_lists_a_folder_while_it_may_only_be_read(daemon, lock):
+    def is_listed():
+        return "read-only" in [each["kind"] for each in status_of(daemon)["problems"]]
+
+    lock(daemon.store_path, 0o555)
+    wait_until(is_listed, what="the problem")
+    unlock(daemon.store_path)
+    wait_until(lambda: not is_listed(), what="its end")
 
 
 def test_a_folder_that_may_not_be_entered_holds_deliveries_until_it_may(daemon, broker, name, lock):

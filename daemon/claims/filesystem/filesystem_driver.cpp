@@ -1,6 +1,7 @@
 #include "daemon/claims/filesystem/filesystem_driver.h"
 
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #include "config/problems.h"
 #include "config/units.h"
@@ -30,8 +31,9 @@ ReadDiskSpace disk_space_of(StorePlace place) {
     const uint64_t size_bytes = (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize;
     if (size_bytes == 0) return {};
     const bool lacks_inodes = disk.f_files != 0 && disk.f_favail == 0;
+    const bool is_read_only = (disk.f_flag & ST_RDONLY) != 0 || is_denied(directory.value().fd(), ".", W_OK);
     return DiskSpace{size_bytes, lacks_inodes ? 0 : disk.f_bavail * disk.f_frsize, disk.f_files,
-                     std::min(disk.f_favail, disk.f_files)};
+                     std::min(disk.f_favail, disk.f_files), is_read_only};
   };
 }
 
