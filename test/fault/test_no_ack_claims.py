@@ -4,23 +4,26 @@ import pytest
 
 from support import amqp
 from support.claims import body_of, claim, put_object
+from support.payloads import claim_headers
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, fill
 
 COUNT, LARGE = 300, body_of(200_000)
+ALLOWED = 30  # so many messages have just under 4 MiB of payloads
 SPOOLS = pytest.mark.parametrize("spools", [False, True], ids=["plain", "with a spool"])
 
 
 @pytest.fixture
 def backlog(site, bellhop, tmp_path):
     """Returns a channel that has had five deliveries, and its queue. Every third message is small."""
-    def start(spools=False, kind="classic", **login):
+    def start(spools=False, kind="classic", count=COUNT, says_size=True, **login):
         spool = {"spool": {"path": str(tmp_path / "spool")}, "broker": {"username": "guest", "password": "guest"}}
         daemon, queue = bellhop(spool if spools else {}), site.queue(kind)
-        stored = claim(put_object(daemon, LARGE))
-        for number in range(COUNT):
-            site.direct.publish("", queue, b"small" if number % 3 == 2 else stored, message_id=str(number))
-        site.wait_count(queue, COUNT)
+        key = put_object(daemon, LARGE)
+        for number in range(count):
+            site.direct.publish("", queue, b"small" if number % 3 == 2 else claim(key), message_id=str(number),
+                                headers=claim_headers(key, len(LARGE) if says_size else None))
+        site.wait_count(queue, count)
         site.clients.append(amqp.connect(daemon.socket, TIMEOUT_S, vhost=site.vhost, **login))
         worker = site.clients[-1].channel()
         worker.call("basic.consume", queue=queue, consumer_tag="worker", no_ack=True)
@@ -69,10 +72,21 @@ def test_a_dead_workers_plain_backlog_is_not_parked(site, bellhop):
 
 
 @SPOOLS
-def test_a_cancel_parks_the_backlog_once_and_in_order(site, backlog, spools):
-    worker, queue = backlog(spools)
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
+def test_a_cancel_hands_a_backlog_of_4_mib_over(site, backlog, spools, kind):
+    worker, queue = backlog(spools, kind, count=5 + ALLOWED)
+    site.wait_count(queue, 0)
+    assert cancel(worker) == list(range(5, 5 + ALLOWED))
+    assert site.count(f"{queue}.parked") is None
+
+
+@SPOOLS
+@pytest.mark.parametrize("says_size", [True, False], ids=["with sizes", "without sizes"])
+def test_a_cancel_parks_a_larger_backlog_once_and_in_order(site, backlog, spools, says_size):
+    worker, queue = backlog(spools, says_size=says_size)
+    site.wait_count(queue, 0)
     handed = cancel(worker)
-    assert len(handed) < 20
+    assert 0 <= len(handed) - (ALLOWED if says_size else 0) < 20
     assert handed + take_all(site, f"{queue}.parked") + take_all(site, queue) == list(range(5, COUNT))
 
 

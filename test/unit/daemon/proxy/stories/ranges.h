@@ -25,6 +25,7 @@ inline constexpr std::array ranges{
     Range{always_range_first_seed, 8, play_standby_story},
     Range{forwarding_range_first_seed, 10, play_forwarding_story},
     Range{ending_range_first_seed, 20, play_ending_story},
+    Range{cancel_range_first_seed, 1, play_ending_story},
     Range{twins_range_first_seed, 2, play_twins_story},
     Range{guests_range_first_seed, 6, play_standby_story},
 };

@@ -30,6 +30,12 @@ class Consumer {
   void send_notice() {
     if (is_usable()) client.send(publish(1, "", Broker::notice_queue, "note"));
   }
+  // It closes at the cancel-ok.
+  void cancel_feed() {
+    clock_.note("the consumer cancels its feed");
+    times_.cancel_asked_ms = clock_.now_ms;
+    client.send(cancel(plan_.feed_channel, feed_queue));
+  }
   void close() {
     if (has_ended || std::min(times_.close_asked_ms, times_.told_ms) != never) return;
     clock_.note("the consumer closes its connection");
@@ -86,6 +92,9 @@ class Consumer {
       arriving->channel = frame.channel;
     } else if (number == method::basic_consume_ok || number == method::queue_declare_ok) {
       ask_next();
+    } else if (number == method::basic_cancel_ok) {
+      times_.cancel_ok_ms = std::min(times_.cancel_ok_ms, clock_.now_ms);
+      close();
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note("the consumer loses a channel: " + text);

@@ -7,6 +7,8 @@ namespace {
 // The manual's figure for a payload that is being fetched, for a cancel, and for the broker's close-ok.
 constexpr uint64_t wait_ms = 5000;
 constexpr uint64_t turn_ms = 20;  // for a session's turns, and the client's wire
+// Rule 23; and what may have left bellhop before the cancel, or have begun to.
+constexpr size_t allowance_bytes = size_t{4} << 20, under_way_bytes_max = size_t{3} << 19;
 
 }  // namespace
 
@@ -76,6 +78,7 @@ void Deliveries::on_handed(const Message& message) {
                                                is_behind_claim(channel, message.tag, &Delivery::is_job)),
                   id + " is overtaken by " + other.id);
   }
+  clock_.expect(times_.cancel_ok_ms == never, id + " follows the cancel-ok");
   // Rule 20.
   clock_.expect(
       !delivery.is_job() || ready_ms(delivery) <= std::min(times_.timed_out_ms, times_.close_asked_ms),
@@ -119,7 +122,7 @@ uint64_t Deliveries::ready_ms(const Delivery& delivery) const {
 
 // When the connection's end has begun.
 uint64_t Deliveries::end_ms() const {
-  return std::min({times_.timed_out_ms, times_.close_asked_ms, link->lost_ms});
+  return std::min({times_.timed_out_ms, times_.cancel_asked_ms, times_.close_asked_ms, link->lost_ms});
 }
 
 // A park needs both of the session's connections.
@@ -234,6 +237,22 @@ void Deliveries::judge_no_ack(const Channel& channel, uint64_t tag) {
                 delivery.id + " is neither handed over nor parked");
 }
 
+// Rule 23.
+void Deliveries::judge_cancel(const Channel& channel) {
+  size_t bytes = 0;  // of the claims that the consumer has not had before its cancel
+  for (const auto& [tag, each] : channel) {
+    if (each.is_claim && each.handed_ms >= times_.cancel_asked_ms) bytes += each.payload.size();
+    if (each.copies != 0) {
+      clock_.expect(each.is_claim && bytes > allowance_bytes, each.id + " is parked within the allowance");
+      const auto is_parked = [](const auto& later) { return later.second.copies != 0; };
+      return clock_.expect(std::all_of(channel.find(tag), channel.end(), is_parked),
+                           "a delivery overtakes the parked " + each.id);
+    }
+    clock_.expect(each.handed_ms != never, each.id + " is lost at the cancel");
+    clock_.expect(bytes <= allowance_bytes + under_way_bytes_max, each.id + " exceeds the allowance");
+  }
+}
+
 // Only the parks of a consumer that could not be cancelled let it wait for an alarm's end.
 void Deliveries::judge_close_ok() {
   if (times_.close_asked_ms == never || times_.told_ms != never || link->lost_ms != never || was_drained())
@@ -264,6 +283,7 @@ void Deliveries::judge_close_ok() {
 
 void Deliveries::judge() {
   for (const auto& [id, channel] : channels_) {
+    if (times_.cancel_asked_ms != never) judge_cancel(channel);
     for (const auto& [tag, delivery] : channel) {
       judge_wait(channel, tag);
       if (!delivery.is_job()) judge_no_ack(channel, tag);

@@ -1,5 +1,6 @@
 // Follows each delivery in a story of an ending, and makes the checks about them and about the close-ok.
-// The rules are 19 to 21 of daemon/proxy/end/end_rules.h, and those of the manual's entries that it cites.
+// The rules are 19 to 21 and 23 of daemon/proxy/end/end_rules.h, and those of the manual's entries that it
+// cites.
 #pragma once
 
 #include "test/unit/daemon/proxy/stories/client.h"
@@ -61,6 +62,7 @@ class Deliveries {
   bool is_lost_at_timeout(const Channel& channel, uint64_t tag) const;
   void judge_wait(const Channel& channel, uint64_t tag);
   void judge_no_ack(const Channel& channel, uint64_t tag);
+  void judge_cancel(const Channel& channel);
   void judge_close_ok();
 
   Clock& clock_;

@@ -28,6 +28,7 @@ struct Times {
   uint64_t timed_out_ms = never;    // bellhop has decided to close the channel or the connection
   uint64_t told_ms = never;         // the consumer has heard bellhop's connection.close
   uint64_t close_asked_ms = never;  // by the consumer
+  uint64_t cancel_asked_ms = never, cancel_ok_ms = never;  // of its feed
   uint64_t close_ok_ms = never;
   uint64_t publish_ms = never;           // the latest of its publishes that the broker has read
   uint64_t blocking_publish_ms = never;  // its first publish that the broker has met in an alarm

@@ -16,9 +16,10 @@ class EndingStory : public OneStepStory {
     plan_.link_ms = 1 + clock.below(clock.one_in(2) ? 3 : 40);
     broker.latency_ms_max = plan_.link_ms;
     store->latency_ms_max = clock.one_in(2) ? 20 : 300;
-    has("a step's timeout", 4)  ? choose_timeout()
-    : has("the broker goes", 4) ? choose_loss()
-                                : choose_close();
+    seed >= cancel_range_first_seed ? choose_cancel()
+    : has("a step's timeout", 4)    ? choose_timeout()
+    : has("the broker goes", 4)     ? choose_loss()
+                                    : choose_close();
     if (!plan_.takes_jobs) return;
     plan_.replies = has("replies from a temporary queue", 3) ? Plan::Replies::temporary_queue
                     : has("direct replies", 2)               ? Plan::Replies::direct
@@ -131,6 +132,22 @@ class EndingStory : public OneStepStory {
     events_.emplace_back(from_ms, [this] { trickle_ms_ = 100 + clock.below(700); });
     for (int left = 10; left > 0; --left) send_at(from_ms, feed_queue);
     events_.emplace_back(from_ms, [this] { trickle_ms_ = 0; });
+  }
+  // Most of the backlog is still in bellhop at the cancel, or on its way there.
+  void choose_cancel() {
+    end_ms_ = 300 + clock.below(300);
+    plan_.feed_channel = 1;
+    plan_.read_ms = 1 + clock.below(100);
+    one_claim_in_ = 0;
+    const size_t claim_bytes = has("the backlog is above the allowance", 2) ? 600'000 : 150'000;
+    const uint64_t sent_ms = end_ms_ - clock.below(3 * plan_.link_ms);
+    for (uint64_t left = 16 + clock.below(10); left > 0; --left) {
+      const size_t bytes = clock.one_in(4) ? 0 : claim_bytes - clock.below(claim_bytes / 4);
+      events_.emplace_back(sent_ms, [this, bytes] { enqueue(feed_queue, bytes, bytes != 0); });
+    }
+    if (has("the consumer cancels twice", 4))
+      events_.emplace_back(end_ms_, [this] { consumer_->cancel_feed(); });
+    events_.emplace_back(end_ms_, [this] { consumer_->cancel_feed(); });
   }
   void choose_loss() {
     end_ms_ = 300 + clock.below(1500);

@@ -10,6 +10,8 @@
 namespace bellhop::test::model {
 
 inline constexpr uint64_t ending_range_first_seed = 60'000'001;
+// From here on, the consumer cancels its feed before it closes.
+inline constexpr uint64_t cancel_range_first_seed = 65'000'001;
 
 // Like play_story().
 PlayedStory play_ending_story(uint64_t seed, const StoryOptions& options);
