@@ -6,7 +6,7 @@ import pytest
 
 from support import amqp, slips
 from support.bellhop import Bellhop, run_cli
-from support.claims import MISSING, Consumer, Side, claim, put_object
+from support.claims import INLINE, MISSING, Consumer, Marker, Side, claim, put_object
 
 LOGIN = {"username": "guest", "password": "guest"}
 KEY = "order.paid"
@@ -60,6 +60,24 @@ def test_a_replayed_message_that_fails_again_is_dead_lettered_again(replay, brok
     again = shop.reject()
     assert (again.routing_key, again.headers["CC"]) == (KEY, ["order.copy"])
     assert shop.side.count(shop.audit) == 1
+
+
+@pytest.mark.parametrize("payload", ["change", "none"])
+def test_what_is_parked_behind_a_no_ack_consumers_claim_keeps_its_key(replay, bellhop, broker, name, payload):
+    shop = Shop(broker, name)
+    daemon, bodies = bellhop({"queues": [{"match": shop.queue, "payload": payload}]}), [b"plain", INLINE + b"x", b""]
+    Marker(daemon).remove()
+    for body in claim(MISSING), *bodies:
+        shop.publish(body)
+    consumer = Consumer(daemon, shop.queue, no_ack=True)
+    daemon.wait_log("delivery held")
+    shop.side.wait_count(0)
+    consumer.channel.call("basic.cancel", consumer_tag=consumer.tag)
+    shop.side.wait_parked(4)
+    assert shop.side.take().body == claim(MISSING)
+    assert replay(shop.side.parked)["replayed"] == 3
+    again = [shop.side.take(shop.queue) for _ in bodies]
+    assert [(each.routing_key, each.body) for each in again] == [(KEY, body) for body in bodies]
 
 
 def test_a_dry_run_declares_nothing(replay, broker, name):
