@@ -14,7 +14,7 @@ from support.rabbitmq import wait_until
 
 QUORUM = {"x-queue-type": "quorum", "x-delivery-limit": 20}
 FORBIDDEN = slips.itinerary(slips.stop("here", "k"), slips.stop("elsewhere", "k"))
-# What the broker makes of a requeue that blames nobody.
+# What the broker makes of a basic.nack, or of a requeue that blames nobody.
 BLAMELESS = 0 if rabbitmq.version() >= (4, 3) else 1
 
 
@@ -37,11 +37,18 @@ def work(line, script, *options):
     return done.stderr
 
 
-@pytest.mark.parametrize("action, count", [("extend?lease=0", BLAMELESS), ("nack", 1), ("extend?lease=1ms", 1)])
-def test_only_a_lease_that_is_given_back_is_not_counted(line, action, count):
+@pytest.mark.parametrize("action, count", [("extend?lease=0", BLAMELESS), ("nack", BLAMELESS), ("extend?lease=1ms", 1)])
+def test_only_a_lease_that_expires_is_always_counted(line, action, count):
     lease = line.receive(line.daemon).headers["bellhop-lease"]
     assert Door(line.daemon.socket).post(f"/v1/leases/{lease}/{action}").status == 204
     assert counted(line) == count
+
+
+def test_a_job_outlasts_as_many_nacks_as_with_amqp(line):
+    for _ in range(20 if BLAMELESS else 25):
+        lease = line.receive(line.daemon).headers["bellhop-lease"]
+        assert Door(line.daemon.socket).post(f"/v1/leases/{lease}/nack").status == 204
+    assert line.raw("a").body == b"job"
 
 
 def test_a_message_that_is_given_back_keeps_its_place(door, name):
@@ -68,22 +75,22 @@ def test_a_missing_next_queue_is_not_the_jobs_fault(line):
     assert counted(line) == BLAMELESS
 
 
-def test_a_job_whose_own_itinerary_leads_nowhere_is_counted(fleet):
+def test_a_job_whose_own_itinerary_leads_nowhere_is_requeued(fleet):
     line = fleet({}, {}, arguments=QUORUM, advance="publish")
     stops = [slips.stop(line.name, key) for key in ("a", "nowhere")]
     line.site.direct.publish(line.name, "a", b"job", headers=slips.itinerary(*stops))
     assert "(404)" in work(line, "cat")
-    assert counted(line) == 1
+    assert counted(line) == BLAMELESS
 
 
-@pytest.mark.parametrize("script, options, says, count", [
-    ("exit 75", [], "exit code 75", BLAMELESS),
-    ("cat", ["-H", f"Amqp-Headers: {json.dumps(FORBIDDEN)}"], "(403)", 1),
-    ("kill $PPID; exit 75", [], "exit code 75", BLAMELESS),
+@pytest.mark.parametrize("script, options, says", [
+    ("exit 75", [], "exit code 75"),
+    ("cat", ["-H", f"Amqp-Headers: {json.dumps(FORBIDDEN)}"], "(403)"),
+    ("kill $PPID; exit 75", [], "exit code 75"),
 ], ids=["exit code 75", "forbidden result", "stop"])
-def test_only_a_job_that_nothing_else_would_end_is_counted(line, script, options, says, count):
+def test_a_job_that_work_requeues_is_counted_like_a_nack(line, script, options, says):
     assert says in work(line, script, *options)
-    assert counted(line) == count
+    assert counted(line) == BLAMELESS
 
 
 def test_a_job_that_keeps_asking_for_a_retry_is_parked_before_its_delivery_limit(line):
@@ -97,11 +104,11 @@ def test_a_job_that_keeps_asking_for_a_retry_is_parked_before_its_delivery_limit
     assert (parked.body, parked.headers["x-acemq-error"]) == (b"job", "exit code 75: not now")
 
 
-def test_a_failed_job_that_cannot_be_parked_is_counted(line):
+def test_a_failed_job_that_cannot_be_parked_is_requeued(line):
     line.site.direct.declare(line.queue("a.parked"), durable=True,
                              arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
     assert "cannot park it" in work(line, "exit 1")
-    assert counted(line) == 1
+    assert counted(line) == BLAMELESS
 
 
 def test_many_workers_do_not_use_up_the_delivery_limit_at_once(line, tmp_path):

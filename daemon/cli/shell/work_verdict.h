@@ -17,7 +17,7 @@ struct WorkVerdict {
     done,
     put_back,     // nothing is wrong with the message, so this is no attempt
     not_sent,     // bellhop refused the result for now
-    stuck,        // put back, but the message may be the cause: a delivery limit must be able to end that
+    stuck,        // put back, but the message may be the cause, so it is nacked, and its returns are paced
     unconfirmed,  // the broker may yet take what settles the message; if it does not, the message comes again
     retry,
     crash,    // a retry if the queue has retries, else a failure
