@@ -9,6 +9,7 @@
 //
 // A consumer with a prefetch of 1 may take the get's place. It is cancelled before its message is settled, so
 // that no delivery crosses the cancel, unless it is kept. A kept one goes from `settled` to `asked` again.
+// If the broker cancels it, a held message is lost only when the session reports that the broker has it back.
 //
 // Destroyed before it is settled, it goes back to its queue. One thread: the door's.
 #pragma once
@@ -116,6 +117,7 @@ class HeldMessage final : public AmqpChannelUser {
   template <typename Delivery>
   void begin_message(const Result<Delivery>& delivery);
   void lose(const std::string& why);
+  void lose_consumer();
   void on_ready() override;
   void on_frame(const proto::Frame& frame) override;
   void on_progress(GetProgress progress) override;
@@ -137,6 +139,7 @@ class HeldMessage final : public AmqpChannelUser {
   bool keeps_consumer_ = false;
   bool is_renewing_ = false;      // its consumer is cancelled, and is to begin again
   bool has_lease_event_ = false;  // the session would apply it to the channel's next message too
+  bool is_cancelled_by_broker_ = false, is_taken_back_ = false;  // together they end the lease
   AmqpEnd end_;
   std::function<void()> changed_;
   uint64_t tag_ = 0;

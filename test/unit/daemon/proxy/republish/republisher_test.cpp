@@ -172,6 +172,11 @@ TEST_CASE("an input of a cancelled consumer is republished only if its queue is 
     CHECK(test.outcome().code == 406);
     CHECK(test.channel.tags.owner(5) == Owner::client);
   }
+  SECTION("the answer to the cancel's question comes first, and says that the queue was replaced") {
+    test.channel.revoked.forget("q");
+    test.broker(method_frame(own_id, method::queue_declare_ok));
+    CHECK(taken(test.outbox) == "9 publish e/k, 9 header 4, 9 body copy");
+  }
   SECTION("the queue is gone") {
     test.broker(close(own_id, 404, "NOT_FOUND - no queue 'q'"));
     test.open();
