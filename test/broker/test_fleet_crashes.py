@@ -4,13 +4,14 @@ import datetime
 
 import pytest
 
+from support import amqp
 from support.amqp import Typed
 from support.bellhop import short_waits
 from support.claims import body_of
 from support.fleet import status_of, wait_held
 from support.http import Door
-from support.rabbitmq import version, wait_until
-from support.retries import ATTEMPT, LONG, REASON, TIMEOUT_S, Site, nack, rule, wait_queue
+from support.rabbitmq import TIME_FACTOR, version, wait_until
+from support.retries import ATTEMPT, LONG, REASON, TIMEOUT_S, Site, fill, nack, rule, wait_queue
 
 QUORUM = {"x-queue-type": "quorum"}
 
@@ -170,4 +171,43 @@ def test_the_brokers_consumer_timeout_fails_the_oldest_delivery(own_rabbit, bell
     assert site.worker(daemon, queue).deliver().body == b"next"
     note = site.direct.get_wait(wait_queue(queue, LONG)).headers["bellhop-retry"]
     assert (note["attempt"], note["reason"]) == (2, "timeout")
+    assert not prefetch_problems(daemon)
     site.close()
+
+
+def prefetch_problems(daemon):
+    return [each for each in status_of(daemon)["problems"] if each["kind"] == "prefetch"]
+
+
+def test_jobs_that_only_waited_in_a_prefetch_lose_no_attempt_to_the_consumer_timeout(own_rabbit, bellhop, name):
+    """The worker does a job every 50 ms, and has three times as many as the timeout allows."""
+    site, timeout_ms = Site(own_rabbit, "/", name), int(5000 * TIME_FACTOR)
+    own_rabbit.eval(f"application:set_env(rabbit, consumer_timeout, {timeout_ms}), "
+                    "application:set_env(rabbit, channel_tick_interval, 200).")
+    queue = site.queue("quorum", **({"x-consumer-timeout": Typed("l", timeout_ms)} if version() >= (4, 3) else {}))
+    daemon, count = bellhop(rule(queue, "10ms")), 3 * timeout_ms // 50
+    fill(site, queue, count, 10)
+    worker = site.worker(daemon, queue)
+    jobs = [worker.deliver() for _ in range(count)]
+    while not has_timed_out(worker, within_s=0.05):
+        worker.ack(jobs.pop(0).delivery_tag)
+    [problem] = wait_until(lambda: prefetch_problems(daemon), TIMEOUT_S, "the advice")
+    assert problem["subject"] == queue and "smaller prefetch" in problem["details"][0]
+    worker.client.close()
+    worker, left = site.worker(daemon, queue), {each.body for each in jobs}
+    while left:
+        got = worker.deliver()
+        assert got.headers[ATTEMPT] == 1
+        worker.ack(got.delivery_tag)
+        left.discard(got.body)
+    site.close()
+
+
+def has_timed_out(worker, within_s):
+    try:
+        worker.wait_for("basic.cancel", timeout=within_s)
+    except amqp.ChannelClosed as closed:
+        assert closed.code == 406
+    except amqp.Timeout:
+        return False
+    return True

@@ -57,7 +57,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool on_discarded_frame(const proto::Frame& frame) { return discarded_.on_frame(frame); }
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
   void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
-  void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel, {}); }
+  void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel); }
   void close_after_flush(Channel& channel, const std::string& text) {
     closing_.close_after_flush(channel, text, {});
   }

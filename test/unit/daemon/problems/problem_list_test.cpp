@@ -78,6 +78,7 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {R"("losses": [{"kind": "rejected run", "pipeline": "p", "step": "a", "tracked": true}])",
        "runs rejected|warning|p.a|bellhop runs --failed --pipeline p"},
       {R"("losses": [{"kind": "no_ack delivery", "queue": "q"}])", "not delivered|warning|q|bellhop doctor"},
+      {R"("losses": [{"kind": "prefetch timeout", "queue": "q"}])", "prefetch|warning|q|bellhop tap"},
       {R"("forbidden_publishes": [{"vhost": "a b", "exchange": "e", "cause": "write"}])",
        "forbidden|warning|exchange 'e'|rabbitmqctl list_permissions --vhost 'a b'"},
       {R"("forbidden_publishes": [{"vhost": "v", "exchange": "", "cause": "topic"}])",

@@ -1,5 +1,5 @@
-// What the short stories share (ending/story.h and twins.h): one sidecar, whose pipeline `p` begins with the
-// step `one`, which advances by ack.
+// What the short stories share (ending/story.h, prefetch.h and twins.h): one sidecar, whose pipeline `p`
+// begins with the step `one`, which advances by ack.
 #pragma once
 
 #include "config/plan_header.h"

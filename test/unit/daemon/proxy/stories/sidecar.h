@@ -68,10 +68,12 @@ class Sidecar {
     watch_drain(clock_.now_ms);
   }
   uint64_t dropped_publishes() const { return dropped_before_ + shared_->meter->dropped_publishes(); }
-  uint64_t lost_no_ack() const {
-    uint64_t count = lost_no_ack_before_;
+  uint64_t lost_no_ack() const { return lost_no_ack_before_ + losses_of(LossKind::no_ack_delivery); }
+  // As the present process reports them.
+  uint64_t losses_of(LossKind kind) const {
+    uint64_t count = 0;
     for (const RecentLosses::Loss& loss : shared_->meter->losses().current())
-      count += loss.kind == LossKind::no_ack_delivery ? loss.count : 0;
+      count += loss.kind == kind ? loss.count : 0;
     return count;
   }
   void kill() {
