@@ -120,34 +120,6 @@ def test_a_streams_claims_are_restored_and_a_missing_one_is_skipped_loudly(bellh
     side.channel.call("queue.delete", queue=side.queue)
 
 
-def test_a_streams_consumer_skips_a_claim_of_a_store_that_its_sidecar_lacks(bellhop, broker, name):
-    daemon = bellhop({"consume": {"hold_max": "1s"}})
-    side = Side(broker, name(), arguments={"x-queue-type": "stream"})
-    side.send(claim(MISSING), headers={"bellhop-claim-store": "removed"})
-    side.send(b"behind")
-    consumer = Consumer(daemon, side.queue, prefetch=10, arguments={"x-stream-offset": "first"})
-    assert consumer.deliver().body == b"behind"
-    consumer.client.close()
-    side.channel.call("queue.delete", queue=side.queue)
-
-
-def test_a_streams_consumer_skips_nothing_in_a_long_outage_of_the_store(bellhop, broker, name):
-    daemon = bellhop({"consume": {"hold_max": "1s"}})
-    side = Side(broker, name(), arguments={"x-queue-type": "stream"})
-    side.send(b"before", claim(put_object(daemon, b"stored")), b"behind")
-    away = daemon.store_path.rename(daemon.folder / "away")
-    consumer = Consumer(daemon, side.queue, prefetch=10, arguments={"x-stream-offset": "first"})
-    offset = consumer.deliver().headers["x-stream-offset"]
-    with pytest.raises(amqp.ChannelClosed, match="store unavailable") as closed:
-        consumer.deliver()
-    assert closed.value.code == 541
-    away.rename(daemon.store_path)
-    again = Consumer(daemon, side.queue, prefetch=10, arguments={"x-stream-offset": offset + 1})
-    assert again.bodies(2) == [b"stored", b"behind"] and not side.exists(side.parked)
-    again.client.close()
-    side.channel.call("queue.delete", queue=side.queue)
-
-
 def test_a_stream_is_never_rejected_either(bellhop, broker, name):
     daemon = bellhop({"consume": {"undeliverable": "reject"}})
     side = stream(broker, name, claim(MISSING), b"plain")

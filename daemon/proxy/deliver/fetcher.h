@@ -24,6 +24,14 @@
 // 3. A hold ends as soon as a delivery with a count of 10 or more waits behind it, because the broker would
 //    requeue and drop that one too.
 //
+// The park of a stream's message leaves its reader a gap, and its replay repeats it for every reader. So one
+// hold can outlast consume.hold_max:
+//
+// 4. A stream's delivery is held until the payload of a later delivery on its channel has been read, which
+//    shows that the fault is its own. It then gets one more try, since the store may just have come back.
+//    With a prefetch of 1 there is no later delivery, so one unreadable payload stops its reader.
+//    Declined: always to park at consume.hold_max. An outage left three readers 10 of 20 events each.
+//
 // A payload is missing only if all the stores that may be asked are available, and none has it. A client
 // whose basic.get was held gets get-empty after the park. With `payload: none`, a missing or damaged payload
 // can go unnoticed until a later step reads it.
