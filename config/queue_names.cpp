@@ -48,4 +48,9 @@ bool is_holding_queue(std::string_view queue) {
          queue.starts_with(wait_prefix);
 }
 
+bool is_queue_of_failures(std::string_view queue) {
+  return queue.ends_with(dead_letter_suffix) || queue.ends_with(parked_suffix) ||
+         queue.ends_with(failed_queue_of(""));
+}
+
 }  // namespace bellhop::config

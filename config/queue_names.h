@@ -29,5 +29,7 @@ std::string dead_letter_queue_of(std::string_view queue);
 std::string failed_queue_of(std::string_view pipeline);
 // A dead-letter, parked or wait queue, by its name.
 bool is_holding_queue(std::string_view queue);
+// A dead-letter, parked or failed queue, by its name.
+bool is_queue_of_failures(std::string_view queue);
 
 }  // namespace bellhop::config

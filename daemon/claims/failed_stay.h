@@ -8,7 +8,8 @@
 namespace bellhop {
 
 struct FailedStay {
-  enum class Event : uint8_t { began, replayed, discarded };
+  // consumed: a consumer has taken the claim. That counts as a replay if the stay has a record.
+  enum class Event : uint8_t { began, replayed, consumed, discarded };
   Event event = Event::began;
   std::string key;
   std::string queue;

@@ -27,28 +27,36 @@ Result<void> create_empty_record(const StorePlace& place, const StoreDirectory& 
   return {};
 }
 
-bool is_object_gone(const StoreDirectory& directory, const std::string& object) {
-  return faccessat(directory.fd(), object.c_str(), F_OK, 0) != 0 && errno == ENOENT;
+bool is_file_gone(const StoreDirectory& directory, const std::string& name) {
+  return faccessat(directory.fd(), name.c_str(), F_OK, 0) != 0 && errno == ENOENT;
 }
 
 }  // namespace
 
-Result<void> record_failure(const StorePlace& place, const StoreDirectory& directory,
-                            const FailedStay& stay) {
+Result<RecordOutcome> record_failure(const StorePlace& place, const StoreDirectory& directory,
+                                     const FailedStay& stay) {
   const std::string object = proto::object_name(stay.key);
-  if (is_object_gone(directory, object)) return {};
+  if (is_file_gone(directory, object)) return RecordOutcome::done;
   PayloadHash hash;
   hash.update(as_bytes(std::to_string(stay.replays) + " " + stay.queue));
   const std::string failed =
       std::string(failed_record_prefix) + hash.hex().substr(0, stay_hash_bytes) + "." + object;
-  if (stay.event == FailedStay::Event::began) return create_empty_record(place, directory, failed);
-  if (stay.event == FailedStay::Event::replayed) {
+  if (stay.event == FailedStay::Event::began) {
+    if (const auto created = create_empty_record(place, directory, failed); !created)
+      return Error{created.error()};
+    return RecordOutcome::done;
+  }
+  // An application's own queue may have such a name, and the broker's dead letters have no record either.
+  if (stay.event == FailedStay::Event::consumed && is_file_gone(directory, failed))
+    return RecordOutcome::no_record;
+  if (stay.event != FailedStay::Event::discarded) {
     const std::string replayed = std::string(replayed_record_prefix) + object;
     unlinkat(directory.fd(), replayed.c_str(), 0);
-    if (auto created = create_empty_record(place, directory, replayed); !created) return created;
+    if (const auto created = create_empty_record(place, directory, replayed); !created)
+      return Error{created.error()};
   }
   if (unlinkat(directory.fd(), failed.c_str(), 0) != 0 && errno != ENOENT) return Error{errno_text(errno)};
-  return {};
+  return RecordOutcome::done;
 }
 
 std::string_view object_of_record(std::string_view name) {
@@ -83,7 +91,7 @@ Result<FailureRecordsByObject> read_failure_records(const StoreDirectory& direct
 void remove_stale_records(const StoreDirectory& directory, const FailureRecordsByObject& all) {
   for (const auto& [object, records] : all) {
     MountWatch::note_progress();
-    if (!is_object_gone(directory, object)) continue;
+    if (!is_file_gone(directory, object)) continue;
     for (const std::string& name : records.names) unlinkat(directory.fd(), name.c_str(), 0);
   }
 }

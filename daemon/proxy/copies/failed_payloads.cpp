@@ -87,8 +87,11 @@ void FailedPayloads::use_claim(Move& move, const Claim& claim) const {
 void FailedPayloads::keep_in_place(const Move& move) const {
   const ParsedHeader header(proto::header_in(move.frames));
   const std::string& queue = move.to.pipeline.empty() ? move.to.routing_key : move.to.step_queue;
+  const FailedStay stay{FailedStay::Event::began, move.key, queue, header.replays};
+  if (Channel* const channel = channels_.find(move.input.channel, move.input.generation))
+    channel->failed_stays.on_replaced(move.input.tag, stay);
   for (const auto& store : stores_to_ask(*state_.snapshot, claim_headers_of(header.table, move.key).store))
-    store->note_failed({FailedStay::Event::began, move.key, queue, header.replays});
+    store->note_failed(stay);
 }
 
 void FailedPayloads::report(const Move& move, std::string_view reason) const {

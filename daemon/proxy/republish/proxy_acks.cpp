@@ -40,6 +40,7 @@ void ProxyAcks::say(Channel& channel, const ProxyAck& said, bool may_merge) {
   } else {
     put_ack(channel, said.tag, may_merge);
   }
+  channel.failed_stays.on_own_settle(channel, said.tag, said.requeue);
   channel.tags.settle_own(said.tag);
   if (!channel.tx.is_selected()) return;
   channel.tx.add_uncommitted_ack(said);
