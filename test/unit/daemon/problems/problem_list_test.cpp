@@ -68,6 +68,8 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {queue_finding("parked"), "parked|error|a b|bellhop peek 'a b' --vhost v"},
       {R"("stores": [{"name": "bucket"}, {"name": "s", "disk": {"size_bytes": 100, "free_bytes": 10}}])",
        "low on space|warning|store 's'|bellhop stores"},
+      {R"("stores": [{"name": "a"}, {"name": "s", "loses_failed_payloads": true}])",
+       "read-only|warning|store 's'|bellhop doctor"},
       {R"("losses": [{"kind": "publish"}, {"kind": "of a newer daemon"}])",
        "dropped|warning|publishes|bellhop doctor"},
       {R"("losses": [{"kind": "ended run", "pipeline": "p", "step": "a"}])",
