@@ -1,7 +1,5 @@
 """Consumers on a tx channel, and consumers of streams: where an acknowledgement is not what it is elsewhere."""
 
-import pytest
-
 from support import amqp
 from support.claims import MISSING, Consumer, Marker, Side, body_of, claim, put_object
 

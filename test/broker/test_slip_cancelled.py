@@ -8,7 +8,7 @@ from support import amqp, slips
 from support.amqp import Typed
 from support.bellhop import binary
 from support.http import Door
-from support.rabbitmq import version, wait_until
+from support.rabbitmq import TIME_FACTOR, version, wait_until
 from support.retries import TIMEOUT_S
 
 
@@ -95,7 +95,8 @@ def lease_of_consumer(line):
 
 @pytest.mark.skipif(version() < (4, 3), reason="before 4.3 a consumer timeout closes the channel")
 def test_a_consumer_timeout_ends_the_lease(fleet):
-    line = fleet({}, {}, advance="publish", arguments={"x-queue-type": "quorum", "x-consumer-timeout": Typed("l", 2000)})
+    arguments = {"x-queue-type": "quorum", "x-consumer-timeout": Typed("l", int(3000 * TIME_FACTOR))}
+    line = fleet({}, {}, advance="publish", arguments=arguments)
     line.start(b"job")
     ask = lease_of_consumer(line)
     wait_until(lambda: ask("extend?lease=10m") == 410, TIMEOUT_S, "the end of the lease")
