@@ -249,7 +249,7 @@ groups:
         annotations:
           summary: "Runs left their route before its end at bellhop at {{ $labels.instance }}: {{ $labels.reason }}"
           description: "kept: they are in <queue>.dlq or <queue>.parked. rejected: the queue's dead-letter exchange has them, if
-            there is one. acknowledged: a worker acknowledged before any hop. `bellhop status` says whether runs were lost."
+            there is one. acknowledged: a worker acknowledged before any hop. An ordinary consumer needs `advance: ack`."
           runbook: docs/troubleshooting.md#a-run-ends-early
       - alert: BellhopClaimsAge
         # Subtracting first keeps rounding errors from firing it.
