@@ -16,7 +16,7 @@ def warnings_of(daemon):
     listed = [each["subject"] for each in status_of(daemon)["problems"]
               if (each["kind"], each["severity"]) == ("read-only", "warning")]
     findings = map(json.loads, run_cli("doctor", "--json", "-c", daemon.config_path, timeout=90).stdout.splitlines())
-    return listed, sum(each["result"] == "warn" and "is read-only" in each["text"] for each in findings)
+    return listed, sum(each["result"] != "ok" and "is read-only" in each["text"] for each in findings)
 
 
 @needs_root
