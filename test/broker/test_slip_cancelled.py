@@ -46,8 +46,10 @@ def test_the_hop_goes_on_if_the_inputs_queue_was_deleted(bellhop, broker, name):
     assert direct.get_wait(line.queue("two")).body == b"result"
 
 
-def replace_queue(line, kind="classic"):
+def replace_queue(line, kind="classic", worker=None):
     line.site.direct.call("queue.delete", queue=line.queue("a"), if_empty=kind == "classic")
+    if worker:
+        worker.expect("basic.cancel")
     line.site.direct.declare(line.queue("a"), durable=True, arguments={"x-queue-type": kind, "x-max-length": 9})
 
 
@@ -58,8 +60,7 @@ def test_running_jobs_go_on_if_their_queue_is_replaced(fleet, advance, kind):
     line.start(b"first", b"second")
     worker = line.worker()
     jobs = [worker.deliver(), worker.deliver()]
-    replace_queue(line, kind)
-    worker.expect("basic.cancel")
+    replace_queue(line, kind, worker)
     for job in jobs:
         if advance == "ack":
             worker.ack(job.delivery_tag)
