@@ -140,6 +140,21 @@ def test_later_publishes_follow_those_that_wait_for_their_queue(it, name):
     assert [each.body for each in it.take(3, late)] == numbered(3)
 
 
+def test_more_than_4_mib_of_guests_follow_those_that_wait_for_their_queue(it, name):
+    up, late = it.publisher(confirm=False), name("late")
+    sent = [b"%d" % number + pattern(50 * KIB) for number in range(120)]
+    up.channel.publish("", late, sent[0])
+    up.channel.publish("", it.plain, b"its confirm follows the return of the first")
+    wait_for(it.daemon, waiting=2)
+    it.broker_returns()
+    wait_for(it.daemon, waiting=1, forwarded=1)
+    for body in sent[1:]:
+        up.channel.publish("", late, body)
+    wait_for(it.daemon, waiting=120)
+    it.direct.declare(late, durable=True)
+    assert consumed(it, late, 120) == sent
+
+
 def flood(it, sent):
     """Returns when the client is blocked. bellhop reads 4 MiB beyond that."""
     up = it.publisher(confirm=False)
