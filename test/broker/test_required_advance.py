@@ -90,3 +90,15 @@ def test_an_ack_of_an_unknown_step_of_a_known_pipeline_is_reported(site, bellhop
     wait_until(lambda: "runs ended" in kinds_of_problems(daemon), TIMEOUT_S, "the ended run")
     daemon.stop()
     assert [site.count(line.queue(stop)) for stop in ("a", "a.parked", "b")] == [0, None, 0]
+
+
+def test_a_run_with_more_steps_than_the_file_is_parked_and_not_lost(site, bellhop):
+    """Another library has started it, so it has no plan header. The file's last step needs no `advance`."""
+    line = slips.Line(site.direct, site.name("line"), "a", "b")
+    daemon = bellhop({"pipelines": {line.name: {"steps": ["a"]}}}, env=short_waits(late_hop=50))
+    site.direct.publish(line.name, "a", b"order", headers=slips.declared(line.steps))
+    worker = site.worker(daemon, line.queue("a"))
+    worker.ack(worker.deliver().delivery_tag)
+    site.wait_count(line.queue("a.parked"), 1)
+    parked = site.direct.get_wait(line.queue("a.parked"))
+    assert parked.body == b"order" and "`advance`" in parked.headers["x-acemq-error"]

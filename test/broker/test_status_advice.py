@@ -172,6 +172,9 @@ def test_the_refusals_of_a_virtual_host_end_with_it(bellhop, rabbit, site, name)
 def test_a_run_whose_hop_follows_its_ack_has_not_ended(bellhop, site):
     line = Tracked(site, bellhop, "a", "b")
     line.start()
+    line.hop("a")  # without any hop, the run would be parked
+    line.channel.ack(line.take("b").delivery_tag)
+    line.start()
     line.daemon.reconfigure(pipelines={line.name: {"steps": ["a"]}})  # with `advance: publish`, no run is a loss
     job = line.take("a")
     line.channel.ack(job.delivery_tag)
