@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::pair<int, int> first_with_a_limit{4, 0}, first_without_cost{4, 3};
 constexpr int64_t default_limit = 20;
-// Beyond this, sidecars hand a message over alone, and at 20 they fail it (proxy/deliver/redeliveries.cpp).
+// A sidecar of 0.14.0 may share the queue. Beyond this, it hands a message over alone, and at 20 it fails it.
 constexpr int64_t harmless_acquisitions = 15;
 
 // A quarter of the returns, and at least two, are called close.
