@@ -32,3 +32,12 @@ int open64(const char* path, int flags, ...) {
   va_end(rest);
   return open(path, flags, mode);
 }
+
+/* A fortified program calls these when it gives no mode, and the flags are not known as it is compiled. */
+int __open_2(const char* path, int flags) {
+  return open(path, flags, 0);
+}
+
+int __open64_2(const char* path, int flags) {
+  return open(path, flags, 0);
+}
