@@ -14,7 +14,7 @@ RULES = {
 OWN_QUEUES = ["till", "jobs.mail"]
 ROLES = {
     "web": {"starts": ["loans"]},
-    "stock": {"serves": ["loans.reserve", "loans.reserve.undo"]},
+    "stock": {"serves": ["loans.reserve", "loans.reserve.undo"], "reads_runs": True},
     "office": {"serves": ["loans.scan", "till"]},
     "mailer": {"serves": ["jobs.mail"]},  # It answers no caller, so it may not write to amq.default.
 }
