@@ -236,8 +236,8 @@ def test_a_stop_closes_a_blocked_client_and_spools_what_fits(small):
 def test_many_declarations_cost_another_service_no_confirm(spooling):
     it = spooling()
     telemetry, orders = it.publisher(confirm=False, timeout=120).channel, it.publisher().channel
-    for channel, queue, count in (telemetry, it.plain, 1015), (orders, it.queue, 10):
-        for number in range(count):
+    for channel, queue, bindings in (telemetry, it.plain, 1015), (orders, it.queue, 10):
+        for number in range(bindings):
             channel.send("queue.bind", queue=queue, exchange="amq.direct", routing_key=f"{queue}.{number}", nowait=True)
         channel.declare(queue, durable=True)
     it.broker_leaves()

@@ -1,4 +1,4 @@
-"""The spool that `record_guests` has a release leave: publishes without confirms, on a spooling route and on another."""
+"""The spool that `record_guests` has a release leave: publishes without confirms, on a spooling route and another."""
 
 from support import packing
 from support.always import route
