@@ -23,20 +23,16 @@ target_compile_options(bellhop_options INTERFACE -Wall -Wextra -Wpedantic -Wconv
 # __FILE__ is the same in every checkout, as objects from a shared compiler cache need it.
 target_compile_options(bellhop_options INTERFACE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 target_include_directories(bellhop_options INTERFACE ${PROJECT_SOURCE_DIR})
+# The standard library checks indexes, spans and optionals. The address sanitizer sees no overrun within a read buffer.
+target_compile_definitions(bellhop_options INTERFACE _GLIBCXX_ASSERTIONS)
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT BELLHOP_SANITIZE)  # Release, RelWithDebInfo, MinSizeRel
   target_compile_options(bellhop_options INTERFACE -fstack-protector-strong -fPIE)
   target_link_options(bellhop_options INTERFACE -pie -Wl,-z,relro,-z,now)
-  # Some compilers and packagers choose a level of their own, which may be higher.
-  include(CheckCXXSymbolExists)
-  set(CMAKE_REQUIRED_FLAGS -O2)
-  check_cxx_symbol_exists(_FORTIFY_SOURCE cstddef BELLHOP_ALREADY_FORTIFIED)
-  unset(CMAKE_REQUIRED_FLAGS)
-  if(NOT BELLHOP_ALREADY_FORTIFIED)
-    target_compile_definitions(bellhop_options INTERFACE _FORTIFY_SOURCE=2)
-  endif()
-else()
-  # The standard library checks indexes, spans and optionals. The address sanitizer sees no overrun within a read buffer.
-  target_compile_definitions(bellhop_options INTERFACE _GLIBCXX_ASSERTIONS)
+  # Some compilers and packagers choose a lower level of their own.
+  target_compile_options(bellhop_options INTERFACE -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+  # The bounds checks make small functions look larger. Within its usual limit, gcc then calls subspan() instead of
+  # inlining it. A higher limit than this one would take an idle sidecar above 19 MiB.
+  target_compile_options(bellhop_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=60>)
 endif()
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
