@@ -71,12 +71,13 @@ class Reader {
  public:
   explicit Reader(Bytes bytes) : rest_(bytes) {}
 
-  uint8_t u8() { return has(1) ? take(1)[0] : uint8_t{0}; }
-  uint16_t u16() { return has(2) ? load_u16(take(2).data()) : uint16_t{0}; }
-  uint32_t u32() { return has(4) ? load_u32(take(4).data()) : 0; }
-  uint64_t u64() { return has(8) ? load_u64(take(8).data()) : 0; }
-  Bytes bytes(size_t count) { return has(count) ? take(count) : Bytes{}; }
-  std::string_view shortstr() { return as_text(bytes(u8())); }
+  [[gnu::flatten]] uint8_t u8() { return has(1) ? take(1)[0] : uint8_t{0}; }
+  [[gnu::flatten]] uint16_t u16() { return has(2) ? load_u16(take(2).data()) : uint16_t{0}; }
+  [[gnu::flatten]] uint32_t u32() { return has(4) ? load_u32(take(4).data()) : 0; }
+  [[gnu::flatten]] uint64_t u64() { return has(8) ? load_u64(take(8).data()) : 0; }
+  // Flattened, so that the compiler sees that has() has made the span's own checks.
+  [[gnu::flatten]] Bytes bytes(size_t count) { return has(count) ? take(count) : Bytes{}; }
+  [[gnu::always_inline]] std::string_view shortstr() { return as_text(bytes(u8())); }
   Bytes longstr() { return bytes(u32()); }
 
   bool ok() const { return ok_; }

@@ -24,7 +24,7 @@ SplitResult need(size_t bytes) {
 
 }  // namespace
 
-SplitResult split_frame(Bytes in, size_t frame_bytes_max, size_t header_frame_bytes_max) {
+[[gnu::flatten]] SplitResult split_frame(Bytes in, size_t frame_bytes_max, size_t header_frame_bytes_max) {
   if (in.size() < frame_head_bytes) return need(frame_head_bytes);
   const uint8_t type = in[0];
   const uint16_t channel = load_u16(in.data() + 1);

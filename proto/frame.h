@@ -56,7 +56,7 @@ struct SplitResult {
 SplitResult split_frame(Bytes in, size_t frame_bytes_max, size_t header_frame_bytes_max = 0);
 
 // A whole frame that was kept, as split_frame gave it. Precondition: `raw` is one.
-inline Frame whole_frame(Bytes raw) {
+[[gnu::always_inline, gnu::flatten]] inline Frame whole_frame(Bytes raw) {
   return {raw[0], load_u16(raw.data() + 1), raw.subspan(frame_head_bytes, raw.size() - frame_overhead_bytes),
           raw};
 }
@@ -73,7 +73,7 @@ size_t begin_frame(Buffer& out, uint8_t type, uint16_t channel);
 void end_frame(Buffer& out, size_t begin);
 
 // Takes the first frame off `frames`. Precondition: they are whole frames, at least one.
-inline Frame take_frame(Bytes& frames) {
+[[gnu::flatten]] inline Frame take_frame(Bytes& frames) {
   const Bytes raw = frames.first(load_u32(frames.data() + 3) + frame_overhead_bytes);
   frames = frames.subspan(raw.size());
   return whole_frame(raw);

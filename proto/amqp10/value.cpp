@@ -289,8 +289,7 @@ uint8_t* store_value(uint8_t* at, const Value& value) {
   *at++ = value.code;
   if (has_bits(value.code)) return store_bits(at, value.bits, width_of(value.code));
   if (has_size(value.code)) at = store_bits(at, value.content.size(), width_of(value.code));
-  if (!value.content.empty()) std::memcpy(at, value.content.data(), value.content.size());
-  return at + value.content.size();
+  return std::ranges::copy(value.content, at).out;
 }
 
 void put_value(Buffer& out, const Value& value) {

@@ -61,7 +61,7 @@ class Channels {
   Channels(SessionMemory& memory, SessionMeter& meter) : memory_(memory), meter_(meter) {}
 
   // Null where there is none.
-  Channel* find(uint16_t id) const {
+  [[gnu::flatten]] Channel* find(uint16_t id) const {
     Channel* const found = id < slots_.size() ? slots_[id].get() : nullptr;
     if (found != nullptr) groups_.set(ChannelGroup::active, id, true);
     return found;
