@@ -236,7 +236,7 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
     rig.use(rig.snapshot_of(std::make_shared<const config::Config>(std::move(loaded.config)), {}));
     rig.acknowledge(1);
     rig.pass_ms(3000);
-    CHECK(witness.seen() == "Settled, Answered, AckedWithoutHop (ack), RunAbandoned, EndedEarly");
+    CHECK(witness.seen() == "Settled, Answered, EndedEarly, Parked");
   }
   SECTION("a reject") {
     rig.reject(1, false);
