@@ -9,6 +9,7 @@ from support.bellhop import short_waits
 from support.claims import MISSING, Consumer, body_of, claim, put_object
 from support.fleet import directory, wait_held
 from support.packing import Key, settings
+from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, publish
 
 IMPATIENT = {"consume": {"hold_max": "1ms"}}
@@ -96,3 +97,13 @@ def test_a_refused_park_closes_the_channel_before_the_next_event(site, bellhop):
     with pytest.raises(amqp.ChannelClosed) as closed:
         reader(site, daemon, stream).deliver()
     assert closed.value.code == 541
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError,
+                   reason="only a later stored payload within the prefetch ends the hold of a stream's event")
+def test_an_unreadable_event_does_not_stop_the_small_events_behind_it(site, bellhop):
+    daemon, stream = bellhop(IMPATIENT), site.queue("stream")
+    site.put(stream, claim(MISSING), headers=OF_ANOTHER_STORE)
+    site.put(stream, b"small")
+    reader(site, daemon, stream)
+    wait_until(lambda: site.count(f"{stream}.parked") == 1, 2, "the park of the unreadable event")
