@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/fails_to.h"
+#include "config/queue_names.h"
 
 namespace bellhop {
 
@@ -79,6 +80,8 @@ std::vector<Meter::AckedCopy> Meter::acked_copies() const {
 
 void Meter::note_holding_queue(QueueName queue) {
   const std::lock_guard<std::mutex> lock(mutex_);
+  if (queue.second.ends_with(config::parked_suffix) && parked_queues_.size() < parked_queues_max)
+    parked_queues_.insert(queue);
   std::erase(holding_queues_, queue);
   if (holding_queues_.size() == holding_queues_max) holding_queues_.erase(holding_queues_.begin());
   holding_queues_.push_back(std::move(queue));
@@ -87,6 +90,11 @@ void Meter::note_holding_queue(QueueName queue) {
 std::vector<Meter::QueueName> Meter::holding_queues() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return holding_queues_;
+}
+
+std::set<Meter::QueueName> Meter::parked_queues() const {
+  const std::lock_guard lock(mutex_);
+  return parked_queues_;
 }
 
 bool Meter::has_session_at_broker() const {

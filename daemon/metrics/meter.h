@@ -18,6 +18,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_set>
 #include <utility>
@@ -91,6 +92,9 @@ class Meter {
   static constexpr size_t holding_queues_max = 32;
   void note_holding_queue(QueueName queue);
   std::vector<QueueName> holding_queues() const;
+  // The first parked queues that it has sent to since the start, for `replay --parked`.
+  static constexpr size_t parked_queues_max = 1000;
+  std::set<QueueName> parked_queues() const;
 
   // A step whose worker acknowledged after it had sent what may be a copy of its input.
   struct AckedCopy {
@@ -173,6 +177,7 @@ class Meter {
   std::deque<StoreMeter> stores_;
   std::unordered_set<SessionMeter*> live_;
   std::vector<QueueName> holding_queues_;
+  std::set<QueueName> parked_queues_;
   std::vector<AckedCopy> acked_copies_;
   Totals ended_;
   mutable ByWaitDirection<WaitTimes> shown_wait_ms_{};  // the highest that totals() has returned

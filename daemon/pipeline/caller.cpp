@@ -1,5 +1,8 @@
 #include "daemon/pipeline/caller.h"
 
+#include <array>
+#include <utility>
+
 #include "config/plan_header.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/reply.h"
@@ -21,6 +24,9 @@
 namespace bellhop {
 
 namespace {
+
+constexpr std::array<std::string_view, 5> outcome_names{"parked", "dead-lettered", "undone", "rejected",
+                                                        "dropped"};
 
 bool is_dropped_by_small_notice(std::string_view name) {
   return name != proto::traceparent_header && name != proto::amqp10::correlation_id_header &&
@@ -83,12 +89,16 @@ std::optional<Buffer> with_hidden_reply_to(Bytes header_payload) {
   return hidden.payload();
 }
 
+void set_answered_run(HeaderRewrite& answer, std::string_view run_id) {
+  if (!run_id.empty()) answer.set(answered_run_header, proto::cut_text(run_id, UINT8_MAX));
+}
+
 Republish failure_notice(Destination caller, const proto::ContentHeader& input, const config::QueuePlan& plan,
-                         std::string_view reason, const RepublishOn& on) {
+                         const FinalFailure& failure, const RepublishOn& on) {
   using Kind = config::ErrorReply::Kind;
   const auto& [kind, name] = plan.failure_reply;
-  const std::string shortened = proto::shortened_reason(reason);
-  reason = shortened;
+  const std::string shortened = proto::shortened_reason(failure.reason);
+  const std::string_view reason = shortened;
   // Callers take an empty error for none, and a body must not look like a claim.
   const std::string_view error =
       reason.empty() || proto::framing_of(as_bytes(reason)) != proto::Framing::raw ? "failed" : reason;
@@ -96,8 +106,9 @@ Republish failure_notice(Destination caller, const proto::ContentHeader& input, 
   for (const proto::Property which : {proto::headers, proto::delivery_mode, proto::correlation_id})
     set_encoded(notice.header, which, input.property[which]);
   notice.set(failed_step_header, plan.step);
-  if (const auto run = header_text(input.header_fields(), proto::slip_id_header); !run.empty())
-    notice.set(failed_run_header, proto::cut_text(run, UINT8_MAX));
+  notice.set(outcome_header, outcome_names[std::to_underlying(failure.outcome)]);
+  set_answered_run(notice, failure.run_id.empty() ? header_text(input.header_fields(), proto::slip_id_header)
+                                                  : failure.run_id);
   if (const auto id = input.text(proto::message_id); !id.empty()) notice.set(failed_message_header, id);
   notice.set(reason_header, reason);
   notice.set(acemq_error_header, error);

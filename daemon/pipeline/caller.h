@@ -32,9 +32,20 @@ bool is_run_header(std::string_view name);
 // Nothing: it stays as it is.
 std::optional<Buffer> with_hidden_reply_to(Bytes header_payload);
 
+// Names the run in its result or its failure notice. Does nothing for an empty id.
+void set_answered_run(HeaderRewrite& answer, std::string_view run_id);
+
+// What a failure notice says.
+struct FinalFailure {
+  // rejected: the broker dead-letters the message, or drops it. dropped: a result that no queue has taken.
+  enum class Outcome : uint8_t { parked, dead_lettered, undone, rejected, dropped } outcome;
+  std::string_view reason;
+  std::string_view run_id = {};  // empty: that of the input's slip
+};
+
 // Tells the input's caller of a final failure at the step of `plan`.
 Republish failure_notice(Destination caller, const proto::ContentHeader& input, const config::QueuePlan& plan,
-                         std::string_view reason, const RepublishOn& on);
+                         const FinalFailure& failure, const RepublishOn& on);
 
 // Of a hop that `next` was made of. `input`: the plan of its input, which outlasts a reload; may be null.
 // `by_exchange`: the run was started under `reply_address: exchange_and_key`.

@@ -9,6 +9,7 @@ namespace bellhop {
 inline constexpr std::string_view ack_header = "bellhop-ack";
 inline constexpr std::string_view end_header = "bellhop-end";
 inline constexpr std::string_view error_header = "x-acemq-error";
+inline constexpr std::string_view park_cause_header = "bellhop-park-cause";
 inline constexpr std::string_view attempt_header = "x-acemq-attempt";
 inline constexpr std::string_view retry_header = "bellhop-retry";
 // The same table again: RabbitMQ shows an AMQP 1.0 consumer only those whose names begin with x-.
@@ -26,8 +27,10 @@ inline constexpr std::string_view starts_run_header = "bellhop-starts-run";
 inline constexpr std::string_view replay_count_header = "acemq-replay-count";
 inline constexpr std::string_view replayed_from_header = "acemq-replayed-from";
 inline constexpr std::string_view replayed_at_header = "acemq-replayed-at";
-// On a failure notice, which has neither a slip nor the message id of its run.
-inline constexpr std::string_view failed_run_header = "bellhop-run";
+// On a result and on a failure notice, which have no slip.
+inline constexpr std::string_view answered_run_header = "bellhop-run";
+// On a failure notice only.
+inline constexpr std::string_view outcome_header = "bellhop-outcome";
 inline constexpr std::string_view failed_message_header = "bellhop-message-id";
 // AceMQ's RPC. A responder prefers the first to the reply_to property, and reports an error in the second.
 inline constexpr std::string_view acemq_reply_to_header = "acemq-reply-to";

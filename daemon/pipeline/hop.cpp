@@ -40,14 +40,21 @@ void renew_envelope_id(HeaderRewrite& hop, const ParsedHeader& input, std::strin
   hop.set("x-acemq-causation", cause);
 }
 
+// A caller may have started the run with the headers of an earlier failure notice.
+bool is_dropped_by_result(std::string_view name) {
+  return is_run_header(name) || is_dropped_by_hop(name) || name == outcome_header ||
+         name == failed_message_header;
+}
+
 }  // namespace
 
 Republish hop_of(const StepResult& result, NextStop& next, const config::ClaimCheck& rule,
                  std::string_view broker_user, int64_t now_ms) {
   Republish hop(std::move(next.to), result.header, result.body, is_dropped_by_hop);
   if (next.is_finished) {
-    hop.drops = [](std::string_view name) { return is_run_header(name) || is_dropped_by_hop(name); };
+    hop.drops = is_dropped_by_result;
     hop.fields = fields_named(next.fields, std::not_fn(is_run_header));
+    set_answered_run(hop, header_text(next.fields, proto::slip_id_header));
   } else {
     const bool carries = carries_expiration(next.pipeline);
     if (measures_waits(next.pipeline) || (carries && result.header.has(proto::expiration)))

@@ -43,8 +43,13 @@ bool is_parkable(Bytes header_payload) {
   return header && proto::table_is_well_formed(header.value().header_fields());
 }
 
+bool is_parked_by_store_outage(Bytes header_fields) {
+  return header_text(header_fields, park_cause_header) == store_outage_cause &&
+         header_text(header_fields, error_header).starts_with(store_outage_cause);
+}
+
 Republish park_of(Republish message, std::string_view reason, const RepublishOn& on,
-                  std::optional<std::string_view> routing_key) {
+                  std::optional<std::string_view> routing_key, ParkCause cause) {
   const Bytes table = message.header.header_fields();
   if (const auto had = proto::find_field(table, routing_key_header); had && !routing_key)
     routing_key = proto::field_string(*had);
@@ -57,8 +62,9 @@ Republish park_of(Republish message, std::string_view reason, const RepublishOn&
   const Buffer added = message.fields;
   const NameTest dropped = message.drops;
   for (const Form& form : forms) {
-    const auto keeps = [form, has_claim_type](std::string_view name) {
+    const auto keeps = [form, has_claim_type, has_new_reason = !reason.empty()](std::string_view name) {
       if (name == error_header) return form.reason_bytes != 0;
+      if (name == park_cause_header) return form.reason_bytes != 0 && !has_new_reason;
       if (is_death_header(name)) return form.with_deaths;
       if (has_claim_type && (name == claim_type_header || name == claim_key_header)) return true;
       if (is_claim_header(name)) return form.with_claim_headers;
@@ -68,8 +74,10 @@ Republish park_of(Republish message, std::string_view reason, const RepublishOn&
       return !keeps(name) || (dropped && dropped(name));
     };
     message.fields = fields_named(added, keeps);
-    if (!reason.empty() && form.reason_bytes != 0)
+    if (!reason.empty() && form.reason_bytes != 0) {
       message.set(error_header, proto::shortened_reason(reason, form.reason_bytes));
+      if (cause == ParkCause::store_outage) message.set(park_cause_header, store_outage_cause);
+    }
     if (routing_key && form.reason_bytes != 0) message.set(routing_key_header, *routing_key);
     if (message.fits(on)) break;
   }

@@ -22,9 +22,10 @@ bool is_cc(std::string_view name) {
 bool keep_in_replay(const Replay& replay, std::string_view name) {
   if (!replay.new_slip.empty() && is_slip_companion(name)) return false;
   return !is_death_header(name) && !is_delivery_header(name) && !is_cc(name) && name != error_header &&
-         name != attempt_header && name != expiration_header && name != user_id_header &&
-         name != routing_key_header && name != replayed_from_header && name != replayed_at_header &&
-         name != replay_count_header && !is_retry_header(name) && name != sent_at_header;
+         name != park_cause_header && name != attempt_header && name != expiration_header &&
+         name != user_id_header && name != routing_key_header && name != replayed_from_header &&
+         name != replayed_at_header && name != replay_count_header && !is_retry_header(name) &&
+         name != sent_at_header;
 }
 
 // What replayed_header finds among the fields.

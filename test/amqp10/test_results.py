@@ -74,6 +74,7 @@ def test_the_answer_goes_to_the_address_of_a_queue_or_an_exchange(answering, sit
         assert answer.body == body + (b"" if advance == "ack" else b" a b")
         assert (answer.properties.correlation_id, answer.properties.reply_to) == ("c1", None)
         assert not [name for name in answer.headers if name.startswith((slips.ROUTE, "x-bellhop"))]
+        assert len(answer.application["bellhop-run"]) == 36
 
 
 @ADVANCES
@@ -113,6 +114,7 @@ def test_the_caller_hears_of_a_failure(answering, site, begin, workers, undo):
     reject(line, session, "b") if workers == "1.0" else line.reject("b")
     answer = take(session, answers)
     assert (answer.body, answer.properties.correlation_id, answer.application[FAILED_STEP]) == (b"", "c1", "b")
+    assert (answer.application["bellhop-outcome"] == "undone") == undo
     assert answer.application[REASON] and slips.ROUTE not in answer.headers
 
 

@@ -128,3 +128,16 @@ def test_a_full_queue_causes_one_copy_and_a_reload_turns_copies_on(fleet, site, 
 def test_check_explains_the_key(bellhop, tmp_path, failed, more, code, words):
     done = run_cli("check", bellhop({**two_stores(tmp_path, {}, failed), **more}, start=False).config_path)
     assert (done.returncode, words in done.stdout + done.stderr) == (code, True), done
+
+
+@pytest.mark.parametrize("trouble", ["unavailable", "missing"])
+def test_a_reason_names_the_store_of_the_payload_and_not_the_last_that_was_asked(fleet, tmp_path, trouble):
+    line = fleet({}, config={**two_stores(tmp_path), "consume": {"hold_max": "1s"}})
+    line.start(body_of(200_000))
+    payloads(tmp_path / "claims")[0].unlink()
+    if trouble == "unavailable":
+        for store in "claims", "failed":
+            (tmp_path / store / ".bellhop-store").unlink()
+    line.worker()
+    reason = line.raw("a.parked").headers["x-acemq-error"]
+    assert "store 'claims'" in reason and "store 'failed'" not in reason

@@ -2,10 +2,13 @@
 
 import json
 
+import pytest
+
 from support import slips
 from support.bellhop import run_cli
 from support.http import Door
-from support.retries import nack
+from support.retries import nack, verdict
+from support.runs import run_of
 
 
 def test_a_message_without_a_slip_starts_a_run_only_through_the_pipelines_exchange(fleet, site):
@@ -31,6 +34,44 @@ def test_an_http_caller_may_name_only_a_listed_queue_and_its_notice_names_the_jo
     nack(line.channel, line.take("a"), requeue=False)
     notice = site.direct.get_wait(outcomes).headers
     assert (notice["bellhop-run"], notice["bellhop-message-id"]) == (started.headers["bellhop-run"], "job-1")
+
+
+@pytest.mark.parametrize("advance", ["ack", "reply", "publish"])
+def test_a_call_with_the_headers_of_an_earlier_answer_gets_only_its_own_run_and_outcome(answering, advance):
+    line = answering({}, {}, advance=advance, retry=[])
+    caller = line.caller()
+    caller.call(message_id="first")
+    assert verdict(line.channel, "bellhop.fail", line.take("a")) == "ack"
+    answer = caller.answer()
+    for _ in "a notice's headers", "a result's headers":
+        caller.call(headers=answer.headers)
+        run = run_of(line.serve("a", "b"))
+        assert run != answer.headers["bellhop-run"]
+        answer = caller.answer()
+        assert {name: answer.headers[name] for name in answer.headers if name.startswith("bellhop-")} == {
+            "bellhop-run": run}
+
+
+@pytest.mark.parametrize("advance", ["reply", "publish"])
+def test_a_run_that_ends_early_is_named_too(answering, advance):
+    line = answering({}, {}, advance=advance)
+    caller = line.caller()
+    caller.call()
+    delivery = line.take("a", line.worker)
+    line.worker.publish(*("", delivery.properties["reply_to"]) if advance == "reply" else ("bellhop.next", ""), b"done",
+                        headers={"bellhop-ack": delivery.delivery_tag, "bellhop-end": True, "bellhop-run": "forged"})
+    assert caller.answer().headers["bellhop-run"] == run_of(delivery)
+
+
+def test_a_result_that_is_parked_and_its_notice_name_the_run(answering, site):
+    line = answering({})
+    small = site.queue(**{"x-max-length-bytes": 3, "x-overflow": "reject-publish"})
+    line.start(b"order", reply_to=small)
+    run = run_of(line.serve("a"))
+    notice = site.direct.get_wait(small).headers
+    assert (notice["bellhop-run"], notice["bellhop-outcome"]) == (run, "parked")
+    parked = site.direct.get_wait(small + ".parked")
+    assert (parked.body, parked.headers["bellhop-run"]) == (b"order a", run)
 
 
 def test_a_pipelines_queue_cannot_be_a_reply_queue(tmp_path):

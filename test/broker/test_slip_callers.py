@@ -90,6 +90,7 @@ def test_a_notice_has_its_form_and_the_callers_headers(answering, form, body, pr
     assert notice.body == body
     assert {key: notice.properties[key] for key in notice.properties.keys() & {"type", "content_type"}} == properties
     assert [len(notice.headers.pop(name)) for name in ("bellhop-run", "bellhop-message-id")] == [36, 36]
+    assert notice.headers.pop("bellhop-outcome") == "undone"
     assert notice.headers == {"ticket": 7, FAILED_STEP: "b", REASON: 'no "card"', "acemq-error": 'no "card"', **headers}
 
 

@@ -26,9 +26,10 @@ def test_the_caller_gets_the_last_result_without_the_slip(answering, advance, wa
     caller = line.caller(way)
     for body in b"", b"order", LARGE:
         caller.call(body, headers={"tenant": "acme"})
-        line.serve("a", "b")
+        run = run_of(line.serve("a", "b"))
         answer = caller.answer()
         assert answer.body == body + (b"" if advance == "ack" else b" a b")
+        assert answer.headers["bellhop-run"] == run
         assert answer.headers["tenant"] == "acme" and "reply_to" not in answer.properties
         assert not [name for name in answer.headers if name.startswith((slips.ROUTE, "x-bellhop"))]
     line.assert_settled()

@@ -13,10 +13,11 @@ LARGE = body_of(200_000)
 UNDO = pytest.mark.parametrize("undo", [False, True], ids=["dead letter", "undo"])
 
 
-def failure(caller, step):
+def failure(caller, step, outcome=None):
     """The reason in the caller's next answer."""
     answer = caller.answer()
     assert (answer.body, answer.headers[FAILED_STEP]) == (b"", step)
+    assert answer.headers["bellhop-outcome"] in ([outcome] if outcome else ["dead-lettered", "rejected", "undone"])
     assert not [name for name in answer.headers if name.startswith((slips.ROUTE, "x-bellhop", "bellhop-claim"))]
     assert not answer.properties.keys() & {"reply_to", "content_encoding"}
     return answer.headers[REASON]
@@ -45,7 +46,7 @@ def test_the_caller_hears_of_a_reject_on_a_declared_queue(answering, site, advan
     caller = line.caller()
     caller.call()
     line.reject("a")
-    assert failure(caller, "a")
+    assert failure(caller, "a", "dead-lettered")
     site.wait_count(line.queue("a.dlq"), 1)
 
 
@@ -58,7 +59,7 @@ def test_the_caller_hears_of_a_reject_on_a_services_own_queue(answering, site):
                                                         "x-queue-type": "classic"})
     caller.call()
     nack(line.worker, line.worker.get_wait(queue, no_ack=False), requeue=False)
-    assert failure(caller, "a")
+    assert failure(caller, "a", "rejected")
 
 
 def test_only_the_last_attempt_is_reported(answering):
@@ -127,7 +128,7 @@ def test_the_caller_hears_of_a_damaged_payload(answering, site, tmp_path, undeli
     [payload] = (tmp_path / "claims").glob("[!.]*")
     payload.write_bytes(b"damaged")
     site.worker(line.daemon, line.queue("a"))
-    assert failure(caller, "a")
+    assert failure(caller, "a", {"park": "parked", "reject": "rejected"}[undeliverable])
     site.wait_count(line.queue(kept), 1)
 
 
@@ -174,7 +175,7 @@ def test_after_a_replay_the_result_follows_the_failure(answering, site, way, und
     caller.call(LARGE)
     line.serve("a")
     assert verdict(line.channel, "bellhop.fail", line.take("b"), "no stock") == "ack"
-    assert "no stock" in failure(caller, "b")
+    assert "no stock" in failure(caller, "b", "undone" if undo else "dead-lettered")
     if undo:
         line.serve("a.undo")
     kept = line.queue("failed" if undo else "b.dlq")
@@ -183,5 +184,6 @@ def test_after_a_replay_the_result_follows_the_failure(answering, site, way, und
     assert done.returncode == 0, done
     run = run_of(line.serve("b"))
     answer = caller.answer()
-    assert answer.body == LARGE + b" a b" and not answer.headers.keys() & {FAILED_STEP, REASON}
+    assert answer.body == LARGE + b" a b" and not answer.headers.keys() & {FAILED_STEP, REASON, "bellhop-outcome"}
+    assert answer.headers["bellhop-run"] == run
     assert line.history(run, 2 if undo else 5)["state"] == "finished"

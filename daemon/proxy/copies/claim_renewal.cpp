@@ -42,7 +42,11 @@ uint64_t ClaimRenewal::silent_ms(uint64_t now_ms) {
 }
 
 void ClaimRenewal::give_up() {
-  end({}, {FetchFailure::Kind::unavailable, "claim " + key_ + ": its store did not answer"});
+  std::string why = "claim " + key_ + ": its store did not answer";
+  // A copy may wait for either of its stores.
+  if (copy_ == nullptr && next_store_ < stores_.size())
+    why += " (store '" + stores_[next_store_]->name() + "')";
+  end({}, {FetchFailure::Kind::unavailable, std::move(why)});
 }
 
 // The writer may have another name for one of the stores here. Then the shortest retention counts.
@@ -122,8 +126,10 @@ void ClaimRenewal::on_copied(CopyResult result) {
 void ClaimRenewal::try_next_store(FetchFailure failure) {
   if (failure.kind == FetchFailure::Kind::corrupt || failure.kind == FetchFailure::Kind::unreadable)
     return end({}, std::move(failure));
-  if (failure_.reason.empty() || failure.kind == FetchFailure::Kind::unavailable)
-    failure_ = std::move(failure);
+  // The first store of the order should have the payload, so a later store's outage does not replace its.
+  const bool is_first_outage = failure.kind == FetchFailure::Kind::unavailable &&
+                               (next_store_ == 0 || failure_.kind != FetchFailure::Kind::unavailable);
+  if (failure_.reason.empty() || is_first_outage) failure_ = std::move(failure);
   next_store_++;
   ask();
 }

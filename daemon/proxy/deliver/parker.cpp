@@ -31,7 +31,8 @@ const Buffer& original_header_of(const Delivery& delivery) {
 
 void Parker::notify_caller(const Delivery& delivery, std::function<void()> then) {
   republisher_.notify_caller({delivery.channel, delivery.generation, delivery.tag},
-                             original_header_of(delivery), delivery.reason, std::move(then));
+                             original_header_of(delivery), {FinalFailure::Outcome::rejected, delivery.reason},
+                             std::move(then));
 }
 
 // An auto-delete queue ends with its last consumer, but other hosts may have consumers too.
@@ -93,8 +94,10 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   const ParsedHeader header(original_header_of(delivery));
   const std::string shared_queue = parked_queue_of("", false);
   const bool may_end = delivery.has_auto_delete_queue && delivery.has_lost_consumer && queue != shared_queue;
-  Republish message = park_of({{"", may_end ? shared_queue : queue}, header, delivery.body}, delivery.reason,
-                              state_.private_channel(), routing_key_to_keep(delivery));
+  Republish message = park_of(
+      {{"", may_end ? shared_queue : queue}, header, delivery.body}, delivery.reason,
+      state_.private_channel(), routing_key_to_keep(delivery),
+      delivery.counted_as == ParkReason::store_unavailable ? ParkCause::store_outage : ParkCause::other);
   const auto park = std::make_shared<Republisher::Replacement>();
   if (!header.is_readable || !republisher_.write(*park, message)) {
     return done(Outcome::never, "its headers do not fit the broker's frame_max (" +

@@ -295,7 +295,9 @@ std::optional<HopRefusal> Hops::write_park(const Request& request, Hop& hop) {
     reason = taken.lost ? taken.lost->reason : header_text(request.header.table, error_header);
     if (!is_parked_queue(input->queue)) routing_key = input->routing_key;
   } else {
-    park.drops = [](std::string_view name) { return name == ack_header || is_claim_header(name); };
+    park.drops = [](std::string_view name) {
+      return name == ack_header || name == park_cause_header || is_claim_header(name);
+    };
     if (const auto* const address = request.other_address()) restore_reply_address(park.header, *address);
     hop.stored = std::move(request.job->stored);
     if (hop.stored.claim()) {

@@ -233,7 +233,8 @@ void ReplacementQueue::send_copy(const std::shared_ptr<Sending>& sending, const 
       pass_on(sending->entry, FailureOutcome::rejected);
     };
     if (disposal.reason.empty()) return reject();  // its framework retries it
-    return republisher_.notify_caller(entry.place(), attempt->header_payload, disposal.reason, reject);
+    return republisher_.notify_caller(entry.place(), attempt->header_payload,
+                                      {FinalFailure::Outcome::rejected, disposal.reason}, reject);
   }
   if (!attempt->header.is_readable || !republisher_.write(*sending, *disposal.copy))
     return set_aside(*sending, unfit_copy_error(state_));
@@ -342,7 +343,7 @@ void ReplacementQueue::on_answer(Sending& sending, const Republisher::Outcome& o
     end(sending);
     const Entry& entry = sending.entry;
     return republisher_.notify_caller(entry.place(), sending.taken.original->header_payload,
-                                      sending.disposal.reason,
+                                      {FinalFailure::Outcome::rejected, sending.disposal.reason},
                                       [this, entry] { pass_on(entry, FailureOutcome::rejected); });
   }
   const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;

@@ -110,8 +110,11 @@ void UnsentResults::finish(const std::shared_ptr<Unsent>& result, const std::str
     state_.events.report(
         event::Parked{event::Parked::delivery, ParkReason::other, result->reason, parked_queue}, facts);
   }
+  using enum FinalFailure::Outcome;
+  const FinalFailure failure{parked_queue.empty() ? dropped : parked, result->reason,
+                             header_text(table_of(result->header), answered_run_header)};
   republisher_.notify_caller(
-      result->input, result->header, result->reason, [result] { result->done({}); }, result->caller);
+      result->input, result->header, failure, [result] { result->done({}); }, result->caller);
 }
 
 }  // namespace bellhop
