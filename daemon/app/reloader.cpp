@@ -1,13 +1,16 @@
 #include "daemon/app/reloader.h"
 
+#include <algorithm>
 #include <chrono>
 #include <exception>
+#include <iterator>
 #include <system_error>
 #include <utility>
 
 #include "config/reload_warnings.h"
 #include "config/restart.h"
 #include "daemon/app/make_snapshot.h"
+#include "daemon/app/replaced_files.h"
 #include "daemon/broker/lockout.h"
 #include "daemon/log/log_line.h"
 
@@ -104,10 +107,17 @@ void Reloader::look(bool only_if_changed) {
   if (!only_if_changed) tell_begin();
   config::Loaded loaded = config::load(source_);
   const std::vector<std::string> files = std::move(loaded.files);
+  const std::vector<std::string> replaced = replaced_file_warnings(files);
+  const bool is_replacement_new = std::exchange(last_replaced_, replaced) != replaced;
   const auto before = current_.get();
   std::vector<std::string> errors = std::move(loaded.errors);
   if (errors.empty()) errors = config::what_needs_restart(*before->config, loaded.config, source_.name);
+  // The old file's errors may be those that its replacement has corrected.
+  std::ranges::copy(replaced, std::back_inserter(errors.empty() ? loaded.warnings : errors));
   if (only_if_changed && errors.empty() && loaded.config == *before->config) {
+    if (is_replacement_new) {
+      for (const std::string& warning : replaced) log_warn(warning);
+    }
     state_.is_as_it_was();
     last_errors_.clear();
     on_main_thread([&] { use_.note_files(files); });

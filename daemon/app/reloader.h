@@ -85,9 +85,10 @@ class Reloader {
   uint64_t main_tasks_done_ = 0;
   std::thread thread_;
 
-  std::vector<std::string> last_errors_;  // its thread
-  bool is_begin_told_ = false;            // its thread
-  uint64_t main_tasks_ = 0;               // its thread
+  std::vector<std::string> last_errors_;    // its thread
+  std::vector<std::string> last_replaced_;  // its thread
+  bool is_begin_told_ = false;              // its thread
+  uint64_t main_tasks_ = 0;                 // its thread
 };
 
 }  // namespace bellhop
