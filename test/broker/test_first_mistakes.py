@@ -1,5 +1,6 @@
 """The mistakes of a first day: bellhop says what happened, and what to do."""
 
+import json
 import re
 import subprocess
 
@@ -13,6 +14,51 @@ from support.scripted_broker import ScriptedBroker
 
 def run_in(folder, *arguments):
     return subprocess.run([binary(), *map(str, arguments)], cwd=folder, capture_output=True, text=True, timeout=60)
+
+
+def checked_strictly(folder, sections):
+    """The exit code and the output of `check --strict`."""
+    file = folder / "bellhop.yaml"
+    file.write_text(json.dumps({"broker": {"url": "amqp://app:secret@127.0.0.1:1"},
+                                "listen": [{"unix": str(folder / "s")}], **sections}))
+    file.chmod(0o600)
+    done = run_cli("check", "--strict", file)
+    return done.returncode, done.stdout
+
+
+@pytest.mark.parametrize("sections, notes", [
+    ({"listen": [{"tcp": 5673, "anonymous": True}]}, 1),
+    ({"listen": [{"tcp": 5673, "users": {"app": "secret"}}]}, 0),
+    ({"listen": [{"tcp": 5673, "anonymous": True}], "broker": {"url": "amqp://127.0.0.1:1"}}, 0)])
+def test_check_notes_a_port_that_gives_away_the_brokers_login(tmp_path, sections, notes):
+    code, said = checked_strictly(tmp_path, {"admin": {"socket": str(tmp_path / "a")}, **sections})
+    assert (code, said.count("port 5673 has `anonymous: true`")) == (0, notes)
+
+
+@pytest.mark.parametrize("encrypts, sections, sizes", [
+    (True, {}, ["64KiB"]),
+    (False, {}, []),
+    (True, {"claim_check": {"threshold": 0}}, []),
+    (True, {"routes": [{"name": "all", "claim_check": {"threshold": 0}}]}, []),
+    (True, {"routes": [{"name": "same", "match": {"exchange": "a"}},
+                       {"name": "more", "match": {"exchange": "b"}, "claim_check": {"threshold": "8MiB"}}]},
+     ["64KiB", "8MiB"])])
+def test_check_says_which_bodies_an_encrypting_store_leaves_readable(tmp_path, encrypts, sections, sizes):
+    store = {"type": "filesystem", "path": str(tmp_path), "retention": "30d"}
+    if encrypts:
+        store["encrypt"] = {"recipients": [run_cli("keygen", tmp_path / "key").stdout.strip()]}
+    code, said = checked_strictly(tmp_path, {"stores": {"claims": store}, **sections})
+    assert (code, re.findall(r"bodies below (\S+) stay readable", said)) == (0, sizes)
+
+
+@pytest.mark.parametrize("sections, code, hints", [
+    ({"queues": [{"match": "*", "retry": ["1s"]}]}, 1, 1),
+    ({"queues": [{"match": "mail.*", "retry": ["1s"]}, {"match": "#", "retry": ["2s"]}]}, 0, 0),
+    ({"routes": [{"name": "r", "match": {"routing_key": "*"}}]}, 0, 1),
+    ({"http": {"enabled": True, "publish": ["*"], "consume": ["*", "#"]}}, 0, 1)])
+def test_check_says_that_a_star_is_one_word(tmp_path, sections, code, hints):
+    exit_code, said = checked_strictly(tmp_path, sections)
+    assert (exit_code, said.count("* stands for one word"), said.count("# to match every")) == (code, hints, hints)
 
 
 def test_a_mode_that_helm_has_rewritten_keeps_other_users_out():
