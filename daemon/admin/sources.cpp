@@ -38,19 +38,25 @@ std::vector<std::string> vhosts_to_ask(const AdminSources& sources) {
   return vhosts;
 }
 
-ReadyCheck check_store(const AdminSources& sources, const std::string& store) {
+ReadyCheck check_store(const AdminSources& sources, const std::string& store, bool with_reasons) {
   const std::string name = "store '" + store + "'";
   if (const std::string silence = sources.store_silence(store); !silence.empty())
     return {name, silence, false};
+  const auto failed = [&](const std::string& text, const std::string& reason) -> ReadyCheck {
+    if (with_reasons && !reason.empty()) return {name, text, false, reason};
+    return {name, text + "; the log says why", false};
+  };
   const auto number = sources.meter->names()->stores.number(store);
-  if (number && sources.meter->store(*number).totals().is_failing)
-    return {name, "its last three operations failed; the log says why", false};
+  if (number && sources.meter->store(*number).totals().is_failing) {
+    const auto failure = sources.meter->store(*number).health().failure;
+    return failed("its last three operations failed", failure ? failure->reason : "");
+  }
   if (std::ranges::contains(what_is_waited_for(), name))
-    return {name, "not available since the start; the log says why", false};
+    return failed("not available since the start", reason_of_wait(name));
   return {name, "works", true};
 }
 
-std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
+std::vector<ReadyCheck> ready_checks(const AdminSources& sources, bool with_reasons) {
   std::vector<ReadyCheck> checks;
   const Meter::BrokerState broker = sources.meter->broker();
   checks.push_back({"broker", text_of(broker), broker == Meter::BrokerState::up});
@@ -68,7 +74,7 @@ std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
     has_spool_room = checks.back().ok;
   }
   for (const config::Store& store : config->stores) {
-    ReadyCheck& check = checks.emplace_back(check_store(sources, store.name));
+    ReadyCheck& check = checks.emplace_back(check_store(sources, store.name, with_reasons));
     if (check.ok || !has_spool_room || !config::is_written_only_through_spool(*config, store.name)) continue;
     check.text += "; the spool keeps its payloads meanwhile";
     check.ok = true;

@@ -66,8 +66,10 @@ std::vector<std::string> vhosts_to_ask(const AdminSources& sources);
 struct ReadyCheck {
   std::string name, text;
   bool ok = false;
+  std::string reason = {};  // a failing store's latest error, which may name a claim's key
 };
-ReadyCheck check_store(const AdminSources& sources, const std::string& store);
-std::vector<ReadyCheck> ready_checks(const AdminSources& sources);
+// Without `with_reasons`, `reason` stays empty, and `text` refers to the log instead.
+ReadyCheck check_store(const AdminSources& sources, const std::string& store, bool with_reasons = false);
+std::vector<ReadyCheck> ready_checks(const AdminSources& sources, bool with_reasons = false);
 
 }  // namespace bellhop

@@ -3,6 +3,7 @@
 // These are the members whose meaning is not obvious from their names.
 //
 // Pipelines:
+// - `role.declared` is false if the file has no `role`. The other members then say only what is possible.
 // - `steps[].retries`, `.dead_letters` and `.undos` count the step's retries, dead letters and undos, as the
 //   metrics with those names do. `steps[].requeued` counts the same deliveries as the metric
 //   `failures_requeued_total`.
@@ -19,6 +20,7 @@
 //   `queue`, `seen` (when bellhop saw the queue) and `policy` (a command that sets a suitable policy).
 //
 // Stores, broker and losses:
+// - `checks[].reason` is the latest error of a store that fails. It is present only with the texts.
 // - `stores[].id` is the store's id. For a directory, `stores[].disk` has the size and the free space of its
 //   disk.
 // - `stores[].loses_failed_payloads` is true for a directory that `status` reports as `READ-ONLY`.

@@ -21,7 +21,8 @@ class Wait {
   Wait(const Wait&) = delete;
   Wait& operator=(const Wait&) = delete;
 
-  void begin();
+  // `reason` is the error that causes the wait. A later call replaces it.
+  void begin(std::string reason = {});
   // True: it was waited for until now. One read of memory when it was not, so it may be called at each
   // success.
   bool over();
@@ -33,6 +34,8 @@ class Wait {
 
 // All that is waited for now, each once, sorted.
 std::vector<std::string> what_is_waited_for(Wait::For kind = Wait::For::setting);
+// The reason of a wait for this setting. Empty: none is known, or it is not waited for.
+std::string reason_of_wait(const std::string& what);
 // How many wait now, also for the same thing.
 uint64_t count_of_waits(Wait::For kind);
 

@@ -116,6 +116,36 @@ def test_it_says_what_is_wrong(watched, browse):
     assert tile(document, "broker") == "down"
 
 
+def test_a_stores_error_is_shown_only_by_the_admin_socket(watched, broker, name, browser, tmp_path):
+    store = {"type": "filesystem", "path": str(tmp_path / "unmounted"), "retention": "1d"}
+    daemon, admin, url = watched({"stores": {"claims": store}})
+    declare(broker, name())
+    up = publisher(daemon)
+    for tags, state in ((), "not available since the start"), ((1, 2, 3), "its last three operations failed"):
+        for tag in tags:
+            up.channel.publish("", name(), bytes(100_000))
+            up.channel.expect("basic.nack", delivery_tag=tag)
+        said = " ".join(run_cli("status", "--socket", daemon.admin_socket).stdout.split())
+        assert re.search(rf"{state}; next: `bellhop doctor` latest error: [^`]*No such file", said), said
+    with forwarded(daemon.admin_socket) as own_url:
+        for address, shows_error in (own_url, True), (url, False):
+            browser.open(address)
+            browser.wait("document.querySelector('main')?.hidden === false")
+            [problem] = [each for each in browser.texts("#trouble li") if state in each]
+            assert ("No such file" in problem, "the log says why" in problem) == (shows_error, not shows_error)
+    assert "No such file" not in admin.get("/readyz").body
+
+
+def test_a_publishers_page_has_no_counts_of_steps(watched, browser, name):
+    _, _, url = watched({"broker": {"username": "guest", "password": "guest"},
+                         "pipelines": {name(): {"declare": True, "advance": "ack", "steps": ["ocr"]}}})
+    browser.open(url)
+    browser.wait("document.querySelector('[data-graph=messages]') && document.querySelector('[data-pipeline]') && true")
+    assert not {"finished", "retried"} & set(browser.each("[data-tile]", "each.dataset.tile"))
+    assert not {"results", "times"} & set(browser.each("figure", "each.dataset.graph"))
+    assert browser.each("#steps", "each.hidden") == [True]
+
+
 def test_it_asks_nobody_but_bellhop(watched):
     _, admin, _ = watched({})
     page = admin.get("/")
@@ -293,6 +323,8 @@ def test_it_tells_counters_from_what_is_there_now(stuck, browser):
                " return [at.firstChild.textContent, each.textContent]; })()")
     # This bellhop has parked nothing: the two messages were there.
     eventually(lambda: browser.each("[data-of='fulfilment.charge/parked']", heading) == [["Now", "2"]], "2")
+    assert browser.each("[data-tile=finished] b", heading) == [["Since the start", "1"]]
+    assert browser.each("h2:not([hidden])", "each.firstChild.textContent")[:2] == ["Runs", "Now"]
     assert browser.each("[data-tile=parked] b", heading) == [["Since the start", "0"]]
     assert browser.each("[data-of='fulfilment.charge/undone']", heading) == [["Since the start", "1"]]
 

@@ -25,7 +25,7 @@ PIPELINE = {"declare": True, "advance": "ack", "track": True, "retry": ["1s"],
             "steps": ["validate", {"name": "reserve", "undo": True}, "charge", "dispatch"]}
 # The version would date the picture, and the tables at the page's end would double its height.
 TRIM = """document.head.insertAdjacentHTML('beforeend',
-    '<style>#about, #run ~ * { display: none !important }</style>')"""
+    '<style>#about, #waits ~ * { display: none !important }</style>')"""
 
 
 def work(channel, step, work_s, until, undone):

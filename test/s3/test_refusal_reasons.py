@@ -57,12 +57,13 @@ def test_a_shortened_secret_is_not_shown(said, bellhop, kind):
         daemon = bellhop({"stores": {"archive": {**BUCKET, "timeout": "1s"}}, "claim_check": {"threshold": "1KiB"}},
                          env=aws.environment(kind))
         daemon.wait_log("store is unavailable.*has expired")
+        at_start = run_cli("status", "--socket", daemon.admin_socket).stdout
         with amqp.connect(daemon.socket) as client:
             channel = slips.confirming(client)
             for _ in range(2):  # status gives the reason when two uploads in a row have failed
                 assert publish(channel, "", "jobs", bytes(2000)) == "nack"
         status = run_cli("status", "--socket", daemon.admin_socket).stdout
-    for text in (doctor, daemon.log, status):
+    for text in (doctor, daemon.log, at_start, status):
         assert "the token *** has expired" in " ".join(text.split()) and "hush" not in text
 
 

@@ -76,7 +76,7 @@ void prepare_directory(FilesystemCore& core, bool is_new) {
                    ? "mount it; for a new store, create the folder and the empty file .bellhop-store in it"
                : place.marker_required ? "mount it"
                                        : "mount or create it"}});
-    core.wait.begin();
+    core.wait.begin(directory.error());
     return;
   }
   core.id.read(directory.value());
@@ -95,7 +95,7 @@ void prepare_directory(FilesystemCore& core, bool is_new) {
                                      ? ""
                                      : "give the folder to bellhop's user and start bellhop again; where "
                                        "no bellhop shall write, set marker: optional")});
-    if (!marker_before) core.wait.begin();
+    if (!marker_before) core.wait.begin(marker_before.error());
     return;
   }
   if (const auto user = keeps_own_user() ? other_user_of(directory.value().fd(), marker_name) : std::nullopt)
@@ -116,7 +116,7 @@ void prepare_directory(FilesystemCore& core, bool is_new) {
                  ? "store has no marker: set `marker: optional` for a directory that no bellhop writes to"
                  : "store has no marker: mount its volume",
              {{"store", place.name}, {"key", "stores." + place.name + ".path"}, {"reason", marker.error()}});
-    core.wait.begin();
+    core.wait.begin(marker.error());
   }
 }
 

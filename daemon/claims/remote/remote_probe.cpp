@@ -192,7 +192,7 @@ class StartReport {
   // Told once for each cause, not once for each attempt.
   void failed(const RemoteCore& core, Probe& probe, const ProbeResult& result) {
     failures_++;
-    wait_.begin();
+    wait_.begin(result.problem);
     if (result.cause != told_)
       log_warn(
           "store is unavailable: until it is back bellhop nacks publishes that need it, and holds "
