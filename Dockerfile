@@ -2,7 +2,7 @@
 #
 #   deploy/image                                   builds it with docker or buildah, whichever is there
 #   DOCKER_BUILDKIT=1 docker build -t bellhop .    the same without its labels for version and commit
-#   docker run --read-only --tmpfs /tmp -v ./bellhop.yaml:/etc/bellhop/bellhop.yaml:ro \
+#   docker run --read-only --tmpfs /tmp -v ./config:/etc/bellhop:ro \
 #     -v bellhop-run:/run/bellhop -v bellhop-claims:/var/lib/bellhop/claims bellhop
 #
 # The service's container mounts the volume with the socket too, and is in the group 10001 (--group-add 10001).

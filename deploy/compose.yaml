@@ -33,9 +33,9 @@ services:
       RABBITMQ_USER: ${RABBITMQ_USER:-orders}
       RABBITMQ_PASSWORD: ${RABBITMQ_PASSWORD:-change-me}
     volumes:
-      - ./compose/bellhop.yaml:/etc/bellhop/bellhop.yaml:ro
+      - ./compose:/etc/bellhop:ro # the folder, so that a reload sees a file that an editor has replaced
       - run:/run/bellhop
-      - claims:/var/lib/bellhop/claims
+      - claims:/var/lib/bellhop/claims # a folder of the host instead needs `marker: existing` (docs/install.md, "Image")
     # Scratch files. This is memory: with large messages rather a volume, - scratch:/tmp above.
     tmpfs:
       - /tmp:mode=1777,size=512m

@@ -66,7 +66,8 @@ class Sidecar:
         self.command = words(self.service.get("entrypoint", IMAGE.entrypoint)) + words(self.service.get("command", IMAGE.command))
         self.env = {"PATH": os.environ["PATH"], **{key: str(value) for key, value in self.service.get("environment", {}).items()}}
         self.config = self.command[-1]  # as the container sees it
-        self.file = pathlib.Path(self.mounts.get(self.config, ("/nowhere", False))[0])
+        self.config_folder, name = os.path.split(self.config)  # a file that is mounted alone misses an editor's changes
+        self.file = pathlib.Path(self.mounts.get(self.config_folder, ("/nowhere", False))[0], name)
         done = subprocess.run([binary(), "check", str(self.file)], env=self.env, capture_output=True, text=True, timeout=60)
         self.refusal, self.meaning = done.stderr, done.stdout
 
@@ -97,7 +98,7 @@ def misfits(stack):
     if sidecar.refusal or not sidecar.meaning:
         yield f"bellhop refuses its configuration {sidecar.config}: {sidecar.refusal}"
         return
-    if sidecar.mounts[sidecar.config][1]:
+    if sidecar.mounts[sidecar.config_folder][1]:
         yield "bellhop may write its configuration"
     if "user" in service and service["user"] != "{}:{}".format(*IMAGE.user):
         yield f"user {service['user']}: the image's folders are {IMAGE.user}'s"
@@ -263,6 +264,8 @@ def change(*path, to):
 @pytest.mark.parametrize("mutation, complaint", [
     (change("bellhop", "command", to=["serve", "--config", "/etc/bellhop/bellhop.yaml"]), "the command is not"),
     (change("bellhop", "command", to=["run", "--config", "/etc/bellhop.yaml"]), "refuses its configuration"),
+    (change("bellhop", "volumes", 0, to=f"{ROOT}/deploy/compose/bellhop.yaml:/etc/bellhop/bellhop.yaml:ro"),
+     "refuses its configuration"),
     (change("bellhop", "environment", to={}), "refuses its configuration"),
     (change("bellhop", "environment", "TMPDIR", to="/var/tmp"), "/var/tmp cannot be written to"),
     (change("bellhop", "user", to="1000:1000"), "user 1000:1000"),

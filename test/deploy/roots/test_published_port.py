@@ -57,7 +57,8 @@ def test_a_program_on_the_host_needs_loopback_and_the_password(archive, own_rabb
     own_rabbit.add_user("orders", PASSWORD)
     direct = amqp.connect(own_rabbit.address)
     channel = declare(direct, "orders", durable=True)
-    (tmp_path / "bellhop.yaml").write_text(config)
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config/bellhop.yaml").write_text(config)
     (tmp_path / "bellhop.env").write_text(f"PASSWORD={PASSWORD}\n")
 
     with Engine(own_network=True) as engine, way_to(own_rabbit, engine):
