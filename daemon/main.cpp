@@ -71,7 +71,10 @@ void add_init(Commands& commands) {
       "The new configuration puts the store and the socket next to FILE. If FILE is in /etc, the store\n"
       "goes into /var/lib/bellhop and the socket into /run/bellhop instead. If root writes a file in /etc\n"
       "and the user `bellhop` exists, the new folders belong to that user, and that user's group may read\n"
-      "FILE. init never overwrites a file.");
+      "FILE. init never overwrites a file.\n\n"
+      "To set other keys of the store, add them to its URL. For an S3 server such as MinIO, write\n"
+      "--store 's3://bucket/prefix?endpoint=http://HOST:9000', and set AWS_ACCESS_KEY_ID and\n"
+      "AWS_SECRET_ACCESS_KEY where bellhop runs.");
 }
 
 void add_doctor(Commands& commands) {

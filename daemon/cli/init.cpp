@@ -45,6 +45,11 @@ constexpr const char* starter_bucket_claims = R"(claim_check:
   threshold: 1MiB
   inline_fallback: 8MiB)";
 
+constexpr const char* starter_endpoint =
+    R"(  # Without `endpoint`, this bucket is at AWS. For a server such as MinIO, add endpoint: "http://HOST:9000".
+  # The keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from access_key and secret_key here.
+)";
+
 bool is_system_folder(const fs::path& folder) {
   return folder.string().starts_with("/etc/") || folder == "/etc";
 }
@@ -121,6 +126,9 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
           "stores:\n"
           "  claims: " +
           config::store_yaml(keys.value()) + "\n");
+  const bool is_s3 = std::ranges::contains(keys.value(), config::StoreKeys::value_type{"type", "s3"});
+  if (is_s3 && !std::ranges::contains(keys.value(), "endpoint", &config::StoreKeys::value_type::first))
+    add(settings.store, starter_endpoint);
   add(settings.store,
       std::string(is_bucket ? starter_bucket_claims : "claim_check: { inline_fallback: 8MiB }") +
           "  # while the store is down, the broker carries bodies up to this size\n");
@@ -192,6 +200,9 @@ int init(const std::string& file, const Settings& settings, std::ostream& out, s
   const bool is_found = found && found.value() && fs::equivalent(found.value()->name, path, ignored);
   const std::string option = is_found ? "" : " -c " + shell_word(file);
   const char* const program = account ? "\n  sudo -u bellhop bellhop " : "\n  bellhop ";
+  if (starter.value().text->contains(starter_endpoint))
+    out << "If the bucket is not at AWS, but on a server such as MinIO, add endpoint: \"http://HOST:9000\" "
+           "to the store.\n";
   out << "Wrote " << file << " and made its folders. "
       << (settings.broker.value().empty() ? "Put your broker into broker.url, then:" : "Next:") << program
       << "doctor" << option << program << "run" << option << '\n';

@@ -40,16 +40,14 @@ def system_file(host, text, mode=0o644):
     (host.etc / "bellhop/bellhop.yaml").chmod(mode)
 
 
-def test_the_readme_moves_a_large_message_in_three_commands_without_root(host, url):
-    [trial] = [block for block in blocks(ROOT / "README.md", "sh") if "bellhop run --broker" in block]
-    run, publish, receive = trial.replace("amqp://guest:guest@localhost", url).splitlines()
-    said, _ = host.serve(run)
+def test_three_commands_move_a_large_message_without_a_file_or_root(host, url):
+    said, _ = host.serve(f"bellhop run --broker {url} --store ./claims")
     assert f"{host.tmp}/bellhop-{NOBODY}/bellhop.sock" in said and "--socket" not in said
-    host.shell(publish)
+    host.shell("head -c 20M /dev/urandom | bellhop publish --queue trial --declare")
     [payload] = (host.home / "claims").glob("[!.]*")
     assert payload.stat().st_size == 20 << 20
     assert payload.name in host.shell("bellhop peek trial").stdout, "other commands ask the running one for its flags"
-    assert host.shell(receive).stdout.strip() == str(20 << 20) == receive.split("# ")[1]
+    assert host.shell("bellhop receive trial | wc -c").stdout.strip() == str(20 << 20)
     host.shell("bellhop receive trial", code=3)
     assert not (host.run / "bellhop").exists()
 
@@ -196,6 +194,31 @@ def test_init_writes_no_variables_password_for_the_port(host, broker, password):
     env = {"SECRET": "hunter2", "LOGIN": "app:hunter2", "URL": "amqp://app:hunter2@127.0.0.1:1"}
     text = host.shell(f"bellhop init - --broker '{broker}' --listen 5673", **env).stdout
     assert re.fullmatch(password, json.loads(re.search("users: ({.*}) }", text)[1])["app"]) and "hunter2" not in text
+
+
+def test_init_shows_how_to_reach_another_s3_server(host):
+    assert "?endpoint=http://" in host.shell("bellhop help init").stdout
+    said = host.shell("bellhop init --store s3://bucket/prefix").stdout
+    text = (host.home / "bellhop.yaml").read_text()
+    [key] = set(re.findall(r'endpoint: "http://HOST:9000"', text))
+    assert key in said
+    endpoint = key.replace("HOST:9000", "127.0.0.1:1")
+    (host.home / "bellhop.yaml").write_text(text.replace("type: s3,", f"type: s3, {endpoint},"))
+    assert "http://127.0.0.1:1" in host.shell("bellhop check --strict bellhop.yaml").stdout
+    for store in "'s3://bucket?endpoint=http://127.0.0.1:1'", "claims":
+        assert "MinIO" not in host.shell(f"bellhop init - --store {store}").stdout
+
+
+def test_the_images_one_time_step_lets_a_store_with_an_existing_marker_start(host):
+    [step] = [block for block in blocks(ROOT / "docs/install.md", "sh") if "init /tmp/" in block]
+    arguments = step[step.index("init /tmp/"):].replace("/tmp/", f"{host.tmp}/").replace("/var/lib/bellhop", ".")
+    store = "stores: { claims: { type: filesystem, path: claims, retention: 1d, marker: existing } }"
+    (host.home / "own.yaml").write_text(file_for("own", f"listen: [{{ unix: own.sock }}]\n{store}"))
+    host.shell("mkdir claims")
+    assert "store has no marker" in host.serve("bellhop run own.yaml", greets=False)[1]
+    host.stop()
+    host.shell(f"bellhop {arguments}")
+    assert "store has no marker" not in host.serve("bellhop run own.yaml", greets=False)[1]
 
 
 def test_what_root_writes_into_etc_serves_the_user_of_the_unit(host, url):

@@ -31,10 +31,10 @@ class Reader:
     def __init__(self, page, folder, broker_address):
         self.page, self.folder, self.terminals = ROOT / page, folder, 0
         self.text = text_of(self.page)
-        ports = {port: str(free_port()) for port in set(re.findall(r"127\.0\.0\.1:(\d+)", self.text))}
+        self.broker_address = broker_address
+        self.ports = {port: str(free_port()) for port in set(re.findall(r"127\.0\.0\.1:(\d+)", self.text))}
         for name, text in SAVED_FILE.findall(self.text):
-            text = re.sub(r"\b\d{4}\b", lambda number: ports.get(number[0], number[0]), text)
-            (folder / name).write_text(text.replace("@localhost", f"@{broker_address}"))
+            (folder / name).write_text(self._with_own_addresses(text))
         (folder / "bin").mkdir()
         (folder / "bin/bellhop").symlink_to(binary())
         # Debian's pika belongs to the interpreter that runs the tests.
@@ -51,7 +51,8 @@ class Reader:
 
     def types(self, *scripts):
         """Runs the scripts in one shell, and returns their output. Every command must succeed."""
-        script = re.sub(r"^npm install (.*)", self._link_packages, "\n".join(scripts), flags=re.M)
+        script = re.sub(r"^npm install (.*)", self._link_packages, self._with_own_addresses("\n".join(scripts)),
+                        flags=re.M)
         done = subprocess.run(["sh", "-ec", script], capture_output=True, text=True, timeout=180 * TIME_FACTOR,
                               **self.shell)
         print(done.stdout, done.stderr)
@@ -80,6 +81,10 @@ class Reader:
             finally:
                 child.kill()
                 print(log.read_text())
+
+    def _with_own_addresses(self, text):
+        text = re.sub(r"\b\d{4}\b", lambda number: self.ports.get(number[0], number[0]), text)
+        return text.replace("@localhost", f"@{self.broker_address}")
 
     @staticmethod
     def _link_packages(command):

@@ -13,8 +13,19 @@ def read(rabbit, module_vhost, tmp_path):
     return lambda page: Reader(page, tmp_path, f"{rabbit.address}/{module_vhost}")
 
 
+@pytest.mark.parametrize("page", ["README.md", "docs/getting-started.md"])
+def test_a_large_message_arrives_after_two_commands_and_nothing_warns(read, page):
+    reader = read(page)
+    with reader.leaves_running(reader.blocks("sh")[0], until="address=tcp:") as log:
+        for transcript in reader.transcripts():
+            reader.repeats(transcript)
+        assert {line.split()[1] for line in log.read_text().splitlines()} == {"info"}
+    [payload] = (reader.folder / "claims").glob("[!.]*")
+    assert payload.stat().st_size == 20 << 20
+
+
 def test_a_large_message_goes_from_python_to_node_through_an_encrypted_bucket(read):
-    reader = read("docs/getting-started.md")
+    reader = read("docs/tutorials/bucket.md")
     bucket, publisher, consumer = reader.blocks("sh")
     send, peek, look_into_bucket, receive = reader.transcripts()
     with (reader.leaves_running(bucket, until="the bucket is ready"),

@@ -107,7 +107,7 @@ def test_the_guarantees_and_the_changelog_are_pages_of_the_site(pages):
 
 
 def test_the_first_page_has_the_readmes_trial():
-    """broker/test_first_trial.py runs the README's commands."""
+    """clients/test_tutorials.py runs the README's commands."""
     [trial] = blocks(DOCS / "README.md", "sh")
     assert trial in blocks(ROOT / "README.md", "sh")
 
