@@ -10,7 +10,7 @@ from support.bellhop import binary
 from support.documents import ROOT, blocks, documents, shown, text_of
 
 LINE_CHARACTERS_MAX = 120
-MANUAL_WORDS_MAX = 88_000
+MANUAL_WORDS_MAX = 87_000
 
 
 @pytest.mark.parametrize("path", documents(), ids=shown)
@@ -24,6 +24,10 @@ def test_the_manual_is_short_enough_to_finish():
     pages = [ROOT / "README.md", *(path for path in (ROOT / "docs").rglob("*.md") if path.parent.name != "internals")]
     words = sum(len(text_of(path).split()) for path in pages)
     assert words <= MANUAL_WORDS_MAX, 'see CONTRIBUTING.md, "What goes into the manual"'
+
+
+def test_the_first_tutorial_is_short():
+    assert len(text_of(ROOT / "docs/getting-started.md").split()) <= 500
 
 
 def configurations():
