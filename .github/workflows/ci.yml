@@ -37,11 +37,11 @@ jobs:
     steps:
       # Without git, the checkout would be a tarball; the linters need the history.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git zstd
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache/restore@v5
+      - uses: actions/cache/restore@v6
         with:
           path: ${{ env.CACHED }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
@@ -55,7 +55,7 @@ jobs:
       - run: .ci/run
         timeout-minutes: 160
       - if: ${{ !cancelled() }}
-        uses: actions/cache/save@v5
+        uses: actions/cache/save@v6
         with:
           path: ${{ env.CACHED }}
           key: ccache-${{ github.run_id }}-${{ github.run_attempt }}
@@ -81,7 +81,7 @@ jobs:
     env:
       JOBS: 4
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - if: matrix.image != ''
         run: apt-get update && apt-get install -y --no-install-recommends ca-certificates
       - if: matrix.image != ''

@@ -20,7 +20,7 @@ jobs:
       TAG: ${{ github.event.release.tag_name }}
       REGISTRY_AUTH_FILE: /tmp/registry-auth.json
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: gh release download "$TAG" --pattern '*_image.tar' --pattern SHA256SUMS --dir build/files
       - run: buildah login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$GH_TOKEN"
       - id: push

@@ -21,7 +21,7 @@ jobs:
       kind: ${{ steps.plan.outputs.kind }}
       version: ${{ steps.plan.outputs.version }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - id: plan
         run: deploy/release/plan ${TAG:+"$TAG"} >>"$GITHUB_OUTPUT"
         env:
@@ -45,7 +45,7 @@ jobs:
     steps:
       # Without git, the checkout would be a tarball, and the program would not know its commit.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
@@ -70,7 +70,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: JOBS=$(nproc) deploy/release/build ${{ matrix.kind }} "$GITHUB_REPOSITORY" "$VERSION" build/files
         env:
           VERSION: ${{ needs.plan.outputs.version }}
@@ -89,7 +89,7 @@ jobs:
     env:
       VERSION: ${{ needs.plan.outputs.version }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with:
           pattern: part-*
@@ -119,7 +119,7 @@ jobs:
         image: rabbitmq:4.3
         ports: ["5672:5672"]
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with:
           name: release
@@ -136,7 +136,7 @@ jobs:
       id-token: write
       attestations: write
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - uses: actions/download-artifact@v8
         with:
           name: release

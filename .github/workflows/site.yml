@@ -20,7 +20,7 @@ jobs:
     container: debian:12
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git mkdocs mkdocs-material
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: BELLHOP_SOURCE_URL="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME" mkdocs build --strict
       - uses: actions/upload-pages-artifact@v5
         with:

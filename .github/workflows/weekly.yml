@@ -15,7 +15,7 @@ jobs:
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - id: list
         run: echo "jobs=$(.ci/weekly --list)" >>"$GITHUB_OUTPUT"
 
@@ -42,7 +42,7 @@ jobs:
     steps:
       # Without git, the checkout would be a tarball; the tests clone it, and build the last release from its history.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
