@@ -8,8 +8,8 @@
 # The service's container mounts the volume with the socket too, and is in the group 10001 (--group-add 10001).
 #
 # The image begins from nothing and has the program, the libraries that it needs, and no others: 37 MB, where the same libraries as packages
-# put 105 MB on top of Debian's small image. Nothing in it can be run but bellhop, and nothing else needs updates. Scanners find Debian's part
-# of it: the packages' names and versions are in /var/lib/dpkg/status.d, their licences in /usr/share/doc.
+# put 105 MB on top of Debian's small image. Nothing in it can be run but bellhop, and nothing else needs updates. Scanners find the
+# packages' names and versions in /var/lib/dpkg/status.d, their licences in /usr/share/doc.
 
 # Debian 12: an image of that name, or what deploy/image --base gives.
 ARG BASE=debian:12
@@ -28,7 +28,7 @@ COPY CMakeLists.txt CMakePresets.json ./
 COPY proto proto
 COPY config config
 COPY daemon daemon
-COPY deploy/CMakeLists.txt deploy/libraries.cmake deploy/unity.cmake deploy/
+COPY deploy/CMakeLists.txt deploy/libraries.cmake deploy/unity.cmake deploy/gcc-runtime.cdx.json.in deploy/
 ARG BELLHOP_COMMIT=
 # The cache makes a second build quick. (It, and the owners of folders that are copied below, need BuildKit or buildah.)
 RUN --mount=type=cache,target=/root/.cache/ccache \

@@ -61,6 +61,11 @@ foreach(name libstdc++.so.6 libgcc_s.so.1)
   if(NOT library MATCHES "^(/usr)?/lib")
     install(FILES ${library} DESTINATION ${CMAKE_INSTALL_BINDIR}/../lib/bellhop RENAME ${name})
     install(FILES ../deploy/gcc-runtime.txt DESTINATION ${CMAKE_INSTALL_DOCDIR})
+    if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)  # the copy's version, for security scanners
+      set(GCC_VERSION ${CMAKE_CXX_COMPILER_VERSION})
+      configure_file(../deploy/gcc-runtime.cdx.json.in gcc-runtime.cdx.json @ONLY)
+      install(FILES ${CMAKE_CURRENT_BINARY_DIR}/gcc-runtime.cdx.json DESTINATION ${CMAKE_INSTALL_DOCDIR})
+    endif()
     # For INSTALL_RPATH, CMake would pad the built program's path with empty entries, which mean the current folder.
     target_link_options(bellhop PRIVATE LINKER:--enable-new-dtags,-rpath,$ORIGIN/../lib/bellhop)
   endif()

@@ -27,13 +27,13 @@ cp "$program" usr/bin/bellhop
 needed=$(LD_PRELOAD='' ldd "$program")  # or fakeroot's library would be listed
 case $needed in *"not found"*) fail "libraries are missing: $(grep 'not found' <<<"$needed")" ;; esac
 system=$(awk '$1 == "libc.so.6" { print $3 }' <<<"$needed")
-libraries=()
+libraries=() has_own_runtime=no
 while read -r library; do
   # The runtime of a GCC that is not Debian's goes beside the C library, where the loader finds it.
   if [[ $library =~ /(libstdc\+\+|libgcc_s)\.so\.[0-9]+$ && ${library%/*} != "${system%/*}" ]]; then
     mkdir -p ".${system%/*}"
     strip --strip-unneeded -o ".${system%/*}/${library##*/}" "$library"
-    cp "$here/gcc-runtime.txt" usr/share/doc/bellhop/
+    has_own_runtime=yes
   else
     mkdir -p ".${library%/*}"
     cp -L "$library" ".$library"
@@ -74,6 +74,20 @@ for package in $(printf '%s\n' "${packages[@]}" | sort -u); do
   dpkg-query -s "$package" >"var/lib/dpkg/status.d/$name"
 done
 cp -a /usr/share/common-licenses usr/share/
+# GCC's runtime is in no package of Debian. Some scanners read only dpkg's entries, and others need a CPE name.
+if [ $has_own_runtime = yes ]; then
+  gcc=$("${CXX:-g++}" -dumpfullversion)
+  install -D -m 644 "$here/gcc-runtime.txt" usr/share/doc/gcc-runtime/copyright
+  sed "s/@GCC_VERSION@/$gcc/g" "$here/gcc-runtime.cdx.json.in" >usr/share/doc/bellhop/gcc-runtime.cdx.json
+  cat >var/lib/dpkg/status.d/gcc-runtime <<END
+Package: gcc-runtime
+Status: install ok installed
+Architecture: $(dpkg --print-architecture)
+Source: gcc-${gcc%%.*}
+Version: $gcc
+Description: libstdc++ and libgcc of the GCC that built bellhop
+END
+fi
 
 # Whoever is in the group may use the socket; only bellhop may put one there.
 install -d -o $user -g $group -m 0750 run/bellhop var/lib/bellhop var/lib/bellhop/claims var/lib/bellhop/spool

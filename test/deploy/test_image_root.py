@@ -1,6 +1,7 @@
 """deploy/image-root.sh makes a root from which the program can run, with this build's program and this host's libraries; no image is built.
 (roots/test_image.py builds one.)"""
 
+import json
 import os
 import re
 import stat
@@ -83,8 +84,15 @@ def test_users_and_groups_are_those_that_the_dockerfile_names(root):
 
 def test_gccs_runtime_comes_with_its_licence(root):
     assert len([*root.glob("usr/lib/*/libstdc++.so.6"), *root.glob("usr/lib/*/libgcc_s.so.1")]) == 2
-    assert "RUNTIME LIBRARY EXCEPTION" in (root / "usr/share/doc/bellhop/gcc-runtime.txt").read_text()
+    assert "RUNTIME LIBRARY EXCEPTION" in (root / "usr/share/doc/gcc-runtime/copyright").read_text()
     assert (root / "usr/share/common-licenses/GPL-3").exists()
+
+
+def test_scanners_find_the_version_of_gccs_runtime(root):
+    [version] = re.findall(r"^compiler: GCC (\S+)$", inside(root, "/usr/bin/bellhop", "--version").stdout, re.M)
+    assert f"\nVersion: {version}\n" in (root / "var/lib/dpkg/status.d/gcc-runtime").read_text()
+    [runtime] = json.loads((root / "usr/share/doc/bellhop/gcc-runtime.cdx.json").read_text())["components"]
+    assert runtime["version"] == version and f":gnu:gcc:{version}:" in runtime["cpe"]
 
 
 def test_a_library_that_is_not_here_is_named(tmp_path):

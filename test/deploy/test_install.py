@@ -27,7 +27,7 @@ FILES = """
     usr/share/zsh/site-functions/_bellhop
     """.split()
 DOCUMENTS = """
-    ARCHITECTURE.md CHANGELOG.md LICENSE README.md gcc-runtime.txt
+    ARCHITECTURE.md CHANGELOG.md LICENSE README.md gcc-runtime.txt gcc-runtime.cdx.json
     config/bellhop-tests.schema.json config/bellhop.schema.json config/bellhop.yaml
     deploy/systemd/bellhop-fleet.service deploy/systemd/bellhop-fleet.timer
     test/clients/java_amqp_client/UnixSocketFactory.java test/clients/php_amqplib/UnixConnection.php

@@ -1,6 +1,7 @@
 """Where deploy/demo and test/run run, and what they say if they cannot. The label roots has real containers."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -19,6 +20,7 @@ def host(tmp_path):
         for name in ("cat", "chown", "cksum", "cut", "dirname", "grep", "id", "mkdir", "sed", "sort", "stat", "tr"):
             (tmp_path / name).symlink_to(shutil.which(name))
         for name, text in {"uname": f"echo {system}", **commands}.items():
+            (tmp_path / name).unlink(missing_ok=True)  # writing through a link would replace the host's own tool
             (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
             (tmp_path / name).chmod(0o755)
         return subprocess.run([ROOT / script, *arguments], env={"PATH": str(tmp_path), **(env or {})}, text=True,
@@ -67,6 +69,14 @@ def test_the_toolchain_replaces_no_command_of_the_user(host, tmp_path):
     (tmp_path / "bin/node").touch()
     done = host("deploy/toolchain", tmp_path, micromamba="exit 7", readlink="exit 1")
     assert done.returncode == 1 and "bin/node is in the way" in done.stderr
+
+
+def test_the_toolchain_asks_for_exact_builds_of_the_compiler(host, tmp_path):
+    done = host("deploy/toolchain", tmp_path / "new", uname="echo x86_64", rm="",
+                micromamba='case "$*" in *--no-deps*) echo "$*"; exit 7 ;; esac')
+    wanted = done.stdout.partition("--no-deps")[2].split()
+    assert done.returncode == 7 and any(each.startswith("gxx_impl_linux-64=16.") for each in wanted)
+    assert [each for each in wanted if not re.fullmatch(r"[\w-]+=\d+\.\d+\.\d+=\*_\d+", each)] == []
 
 
 def test_an_engine_that_does_not_answer_is_named(host):

@@ -161,6 +161,7 @@ def test_each_bundled_library_is_listed_with_its_licence(unpacked):
     assert set(os.listdir(unpacked / "lib/bellhop")) - owned == {"bellhop", "program", "name_sources.so", *from_gcc}
     licences = [*packages, "common-licenses/LGPL-2.1", "common-licenses/GPL-3", "gcc-runtime.txt"]
     assert all((documents / "licenses" / each).stat().st_size for each in licences)
+    assert ":gnu:gcc:16." in (documents / "gcc-runtime.cdx.json").read_text()
     assert (documents / "LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
 
 
