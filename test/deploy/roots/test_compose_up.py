@@ -90,7 +90,7 @@ def stack(archive):
         engine.run(["sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_notify"])
         tar = engine.folder / "debian.tar"
         stand_in(tar)
-        engine.podman("import", "-q", tar, "docker.io/library/python:3.11-slim")
+        engine.podman("import", "-q", tar, "docker.io/library/python:3.15-slim")
         engine.podman("import", "-q", "--change", 'CMD ["start-rabbitmq"]', tar, "docker.io/library/rabbitmq:4.3")
         engine.podman("load", "--input", archive)
         engine.podman("tag", NAME, "docker.io/library/bellhop:latest")
