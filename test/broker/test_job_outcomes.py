@@ -6,6 +6,7 @@ import pytest
 
 from support import slips
 from support.bellhop import run_cli
+from support.claims import body_of
 from support.http import Door
 from support.retries import nack, verdict
 from support.runs import run_of
@@ -72,6 +73,38 @@ def test_a_result_that_is_parked_and_its_notice_name_the_run(answering, site):
     assert (notice["bellhop-run"], notice["bellhop-outcome"]) == (run, "parked")
     parked = site.direct.get_wait(small + ".parked")
     assert (parked.body, parked.headers["bellhop-run"]) == (b"order a", run)
+
+
+def test_a_second_restart_offers_and_takes_the_original_payload(answering, site):
+    line = answering({"undo": True}, {}, advance="publish", retry=[], track=True)
+    original = body_of(200_000)
+
+    def fail_after_a_conversion():
+        delivery = line.serve("a")
+        assert delivery.body == original
+        line.reject("b")
+        line.serve("a.undo")
+        site.wait_count(line.queue("failed"), 1)
+        return run_of(delivery)
+
+    def key_of_original(run):
+        listed = json.loads(line.cli("where", run, "--json").stdout)["payloads"]
+        return next(each["key"] for each in listed if each["size_bytes"] == len(original))
+
+    def restart(*words):
+        return line.cli("replay", line.queue("failed"), "--step", "a", *words)
+
+    line.start(original)
+    foreign = key_of_original(run_of(line.serve("a")))
+    line.serve("b")
+    line.start(original)
+    key = key_of_original(fail_after_a_conversion())
+    for _ in range(2):
+        assert restart("--payload", key).returncode == 0
+        fail_after_a_conversion()
+    offer, refusal = restart(), restart("--payload", foreign)
+    assert offer.returncode == 1 and key in offer.stdout and foreign not in offer.stdout
+    assert refusal.returncode == 1 and "is no payload of run" in refusal.stdout
 
 
 def test_a_pipelines_queue_cannot_be_a_reply_queue(tmp_path):

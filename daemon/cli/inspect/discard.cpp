@@ -118,8 +118,9 @@ class Discarding {
 int discard(const config::Source& source, const DiscardOptions& options, std::istream* terminal,
             std::ostream& out, std::ostream& err) {
   if (options.all != options.visit.selector.takes_all())
-    return fail_with(
-        2, err, "discard takes either a selector (--reason, --group, --id, --older-than, --match) or --all");
+    return fail_with(2, err,
+                     "discard takes either a selector (--reason, --group, --id, --older-than, --match, "
+                     "--store-unavailable) or --all");
   const bool asks = !options.yes && !options.dry_run;
   if (asks && terminal == nullptr)
     return fail_with(2, err, "there is no terminal to ask at: add --yes, or try --dry-run");

@@ -82,6 +82,10 @@ constexpr const char* replay_footer =
     "can have changed that payload, the message stays, and replay lists the run's payloads. Choose one\n"
     "of them with --payload, give a new one with --body, or keep the current one with --keep-payload.\n"
     "\n"
+    "With --parked, replay visits the .parked queue of every step, of every queue that the configuration\n"
+    "names exactly, and of every queue from which the running bellhop has parked. Add\n"
+    "--store-unavailable after a store's outage, so that the failures of workers stay.\n"
+    "\n"
     "With --from, replay reads the messages from a folder that `discard --save` wrote, and treats them\n"
     "as if they were still in their queue. You then have to give QUEUE only if the files name no queue,\n"
     "or more than one. A payload that is no longer in its store is stored again. Once a message is\n"
@@ -98,9 +102,8 @@ constexpr const char* replay_footer =
     "else went wrong, 2 wrong usage or configuration.";
 
 constexpr const char* discard_footer =
-    "Select messages with --reason, --group, --id, --older-than or --match, or give --all. On a\n"
-    "terminal, discard shows the selection and asks before it removes anything. Without a terminal, you\n"
-    "must give --yes.\n"
+    "Select messages with options such as --reason or --id, or give --all. On a terminal, discard shows\n"
+    "the selection and asks before it removes anything. Without a terminal, you must give --yes.\n"
     "\n"
     "The messages that are not selected stay in the queue, but discard has to fetch and requeue them,\n"
     "as `bellhop peek` does. The payloads of discarded messages stay in their store until its retention\n"
@@ -175,6 +178,8 @@ CLI::App& add_selecting(Commands& commands, const char* name, const char* summar
                "Only messages of at least this age, such as 2h");
   add_optional(command, "--match", given->match, "HEADER=TEXT",
                "Only messages that have this header with this text");
+  command.add_flag("--store-unavailable", given->store_unavailable,
+                   "Only messages that bellhop has parked because a store was unavailable");
   return command;
 }
 
@@ -343,6 +348,7 @@ void add_replay(Commands& commands) {
       to->selector, [to](const config::Source& source) {
         return replay(source, *to, std::cout, std::cerr, terminal_for_progress());
       });
+  to->ask_status = [&commands] { return commands.ask_status(); };
   command.footer(replay_footer);
   command.add_option("QUEUE", to->queue, "A .parked, .dlq, .failed or other dead-letter queue")
       ->type_name("");
@@ -360,7 +366,7 @@ void add_replay(Commands& commands) {
   add_optional(command, "--body", to->body, "FILE",
                "A new payload for the one selected message; - reads standard input");
   add_optional(command, "--payload", to->payload, "KEY",
-               "With --step, start the one selected run with this earlier payload of its own")
+               "With --step, start the one selected run with this earlier payload of its job")
       ->needs("--step")
       ->excludes("--body");
   command
@@ -369,6 +375,12 @@ void add_replay(Commands& commands) {
       ->needs("--step")
       ->excludes("--body")
       ->excludes("--payload");
+  command.add_flag("--parked", to->parked, "Replay every .parked queue that bellhop knows, instead of QUEUE")
+      ->excludes("QUEUE")
+      ->excludes("--from")
+      ->excludes("--to")
+      ->excludes("--step")
+      ->excludes("--body");
   command.add_option("--header", to->headers, "Set this header; may be repeated")
       ->allow_extra_args(false)
       ->type_name("NAME=VALUE");

@@ -26,6 +26,7 @@
 #include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/queue_scan.h"
+#include "daemon/cli/inspect/replay_parked.h"
 #include "daemon/cli/inspect/replay_report.h"
 #include "daemon/cli/inspect/replay_words.h"
 #include "daemon/cli/inspect/restart_payload.h"
@@ -231,8 +232,12 @@ class Replaying {
 
   Result<void> check_restarted_payload(const MessageView& view) {
     const std::string run = view.text_of(proto::slip_id_header).value_or("");
-    if (options_.payload && !is_payload_of_run(*options_.payload, view))
-      return Error{fmt::format("--payload: {} is no payload of run {}", *options_.payload, run)};
+    if (options_.payload) {
+      // There is one message, which may be addressed several times.
+      if (!payload_check_)
+        payload_check_ = check_payload_of_job(*options_.payload, view, *wishes_.config, options_.vhost);
+      return *payload_check_;
+    }
     if (wishes_.correction.has_body() || options_.keeps_payload) return {};
     const std::string changing =
         step_that_changes_payload(view, *options_.step, *wishes_.pipeline, *wishes_.config);
@@ -401,6 +406,7 @@ class Replaying {
   std::set<std::pair<std::string, std::string>> nacking_;
   std::vector<Item> held_;  // for --body: the first selected message, until it is known to be the only one
   std::vector<std::string> undecided_runs_;
+  std::optional<Result<void>> payload_check_;
   uint64_t number_ = 0, chosen_ = 0;
   bool stop_ = false;
 };
@@ -505,9 +511,10 @@ int check_selection(const ReplayOptions& options, uint64_t chosen, std::ostream&
               err);
 }
 
-// `folder` is null unless it stands in for the queue.
+// `folder` is null unless it stands in for the queue. `take_report` is empty unless it is one of many.
 int replay_messages(const config::Source& source, const ReplayOptions& options, const SavedFolder* folder,
-                    std::ostream& out, std::ostream& err, std::ostream* progress) {
+                    const TakeReport& take_report, std::ostream& out, std::ostream& err,
+                    std::ostream* progress) {
   Wishes wishes;
   if (!understand(options, wishes, err)) return 2;
   config::Loaded loaded = config::load(source);
@@ -556,11 +563,13 @@ int replay_messages(const config::Source& source, const ReplayOptions& options, 
   const auto finished = done && folder == nullptr ? scan.finish() : Result<void>{};
   if (done) connection.close();
   events.finish(err);
-  if (options.json)
+  if (take_report)
+    take_report(report);
+  else if (options.json)
     out << json_output(report.json());
   else
     report.print(out, options.from.value_or(options.queue));
-  print_payloads_of_runs(replaying.undecided_runs(), *config, options.json ? err : out);
+  print_payloads_of_jobs(replaying.undecided_runs(), *config, options.vhost, options.json ? err : out);
   const std::string place = folder != nullptr ? "the folder" : "the queue";
   // The broker does not read a blocked connection, so it may not even notice its end.
   if (!done && connection.is_blocked())
@@ -579,15 +588,26 @@ int replay_messages(const config::Source& source, const ReplayOptions& options, 
   if (is_interrupted != 0) return fail(options, "stopped; the rest is in " + place, err);
   if (const std::string gap = folder != nullptr ? "" : scan.why_incomplete(); !gap.empty())
     return fail(options, gap, err);
-  return std::max(check_selection(options, replaying.chosen(), err), report.staying() == 0 ? 0 : 1);
+  return std::max(take_report ? 0 : check_selection(options, replaying.chosen(), err),
+                  report.staying() == 0 ? 0 : 1);
 }
 
 }  // namespace
 
+int replay_one_of_many(const config::Source& source, const ReplayOptions& options,
+                       const TakeReport& take_report, std::ostream& err, std::ostream* progress) {
+  return replay_messages(source, options, nullptr, take_report, err, err, progress);
+}
+
 int replay(const config::Source& source, const ReplayOptions& options, std::ostream& out, std::ostream& err,
            std::ostream* progress) {
-  if (!options.from && options.queue.empty()) return fail_with(2, err, "QUEUE is required, or --from DIR");
-  if (!options.from) return replay_messages(source, options, nullptr, out, err, progress);
+  if (options.parked) {
+    Wishes unused;  // wrong usage must not depend on a queue's having messages
+    return understand(options, unused, err) ? replay_parked(source, options, out, err, progress) : 2;
+  }
+  if (!options.from && options.queue.empty())
+    return fail_with(2, err, "QUEUE is required, or --from DIR, or --parked");
+  if (!options.from) return replay_messages(source, options, nullptr, {}, out, err, progress);
   const auto folder = SavedFolder::open(*options.from, options.queue, options.vhost);
   if (!folder) return fail_with(2, err, fmt::format("--from {}: {}", *options.from, folder.error()));
   if (const auto locked = options.dry_run ? Result<void>{} : folder.value().lock(); !locked)
@@ -601,7 +621,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   ReplayOptions of_folder = options;
   of_folder.queue = folder.value().queue();
   of_folder.vhost = folder.value().vhost();
-  return replay_messages(source, of_folder, &folder.value(), out, err, progress);
+  return replay_messages(source, of_folder, &folder.value(), {}, out, err, progress);
 }
 
 }  // namespace bellhop

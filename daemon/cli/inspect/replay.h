@@ -7,6 +7,7 @@
 // 3. If the broker closes the channel, the unconfirmed messages of that batch may arrive twice.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -16,6 +17,8 @@
 #include "daemon/cli/inspect/selector.h"
 
 namespace bellhop {
+
+class ReplayReport;
 
 struct ReplayOptions {
   std::string queue, vhost;
@@ -29,6 +32,8 @@ struct ReplayOptions {
   bool keeps_payload = false;          // also if `step` or a later step has changed it
   std::vector<std::string> headers;    // NAME=VALUE
   bool dry_run = false, without_cc = false, json = false;
+  bool parked = false;  // every parked queue in place of `queue` (replay_parked.h)
+  std::function<Result<std::string>()> ask_status;  // for `parked`: the running sidecar's status, as JSON
   bool force = false;  // also if no copy can be written of a message at its delivery limit
 };
 
@@ -38,5 +43,11 @@ struct ReplayOptions {
 // stays or went wrong, 2 wrong usage or configuration.
 int replay(const config::Source& source, const ReplayOptions& options, std::ostream& out, std::ostream& err,
            std::ostream* progress);
+
+// As replay(), but it prints no report, and it is no failure if no message is selected. `take_report` is not
+// called if the queue cannot be read.
+using TakeReport = std::function<void(const ReplayReport& report)>;
+int replay_one_of_many(const config::Source& source, const ReplayOptions& options,
+                       const TakeReport& take_report, std::ostream& err, std::ostream* progress);
 
 }  // namespace bellhop

@@ -5,12 +5,24 @@
 #include "config/queue_plan.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/claims/key_prefix.h"
+#include "daemon/cli/inspect/run_lookup.h"
 #include "daemon/cli/inspect/run_payloads.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {
+
+namespace {
+
+// The id may also be another run's message id, and that run's job does not count.
+JobRuns job_of(const std::string& run, const NamedRuns& named) {
+  const auto found = named.jobs.find(run);
+  if (found == named.jobs.end() || !std::ranges::contains(found->second.front(), run)) return {run};
+  return found->second.front();
+}
+
+}  // namespace
 
 std::string step_that_changes_payload(const MessageView& message, const std::string& step,
                                       const config::Pipeline& pipeline, const config::Config& config) {
@@ -37,18 +49,34 @@ Result<Claim> claim_of_stored(const std::string& key, ObjectSearch& search) {
   return claim;
 }
 
-bool is_payload_of_run(const std::string& key, const MessageView& message) {
+Result<void> check_payload_of_job(const std::string& key, const MessageView& message,
+                                  const config::Config& config, const std::string& vhost) {
+  const std::string run(header_text(message.fields(), proto::slip_id_header));
   const std::string prefix = key_prefix_of(proto::object_name(key));
-  if (prefix.empty()) return false;
-  return prefix == key_prefix_of_run(header_text(message.fields(), proto::slip_id_header)) ||
-         (message.claim() && message.claim()->key.starts_with(prefix));
+  const std::string refusal = "--payload: " + key + " is no payload of run " + run;
+  if (prefix.empty()) return Error{refusal};
+  if (prefix == key_prefix_of_run(run) || (message.claim() && message.claim()->key.starts_with(prefix)))
+    return {};
+  const auto named = look_up_runs(config, vhost, {run}, WithSummaries::no, nullptr);
+  if (!named) return Error{refusal + ", and its earlier runs are unknown: " + named.error()};
+  const JobRuns job = job_of(run, named.value());
+  if (std::ranges::contains(job, prefix, key_prefix_of_run)) return {};
+  return Error{refusal + (job.size() > 1
+                              ? ", nor of a run that it was restarted from"
+                              : ", and no restart of an earlier run is on record, which needs `track: true`. "
+                                "Give the payload with --body FILE instead")};
 }
 
-void print_payloads_of_runs(const std::vector<std::string>& runs, const config::Config& config,
-                            std::ostream& out) {
-  RunPayloads payloads(runs, nullptr);
+void print_payloads_of_jobs(const std::vector<std::string>& runs, const config::Config& config,
+                            const std::string& vhost, std::ostream& out) {
+  if (runs.empty()) return;
+  const auto named = look_up_runs(config, vhost, runs, WithSummaries::no, nullptr);
+  std::vector<std::string> all;
+  for (const std::string& run : runs) all.append_range(named ? job_of(run, named.value()) : JobRuns{run});
+  RunPayloads payloads(all, nullptr);
   for (const config::Store& store : config.stores) payloads.list(store);
-  for (const std::string& run : runs) out << payloads_text(run, payloads.of_run(run));
+  for (const std::string& run : all) out << payloads_text(run, payloads.of_run(run));
+  if (!named) print_problem(out, "the payloads of earlier runs are not listed: " + named.error());
   for (const std::string& problem : payloads.problems()) print_problem(out, problem);
 }
 

@@ -17,11 +17,13 @@ std::string step_that_changes_payload(const MessageView& message, const std::str
 
 // For --payload. Reads the whole object, to learn its size and checksum. Waits.
 Result<Claim> claim_of_stored(const std::string& key, ObjectSearch& search);
-// Whether that key is named after the message's run, or like the payload that the message has now.
-bool is_payload_of_run(const std::string& key, const MessageView& message);
+// An error, unless that key is named after the message's run, or like the payload that the message has now,
+// or after another run of its job (runs/named_runs.h). Only for the last does it read the stream. Waits.
+Result<void> check_payload_of_job(const std::string& key, const MessageView& message,
+                                  const config::Config& config, const std::string& vhost);
 
-// The payloads among which --payload can choose. Waits.
-void print_payloads_of_runs(const std::vector<std::string>& runs, const config::Config& config,
-                            std::ostream& out);
+// The payloads among which --payload can choose, for each of the runs. Waits.
+void print_payloads_of_jobs(const std::vector<std::string>& runs, const config::Config& config,
+                            const std::string& vhost, std::ostream& out);
 
 }  // namespace bellhop

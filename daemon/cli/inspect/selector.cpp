@@ -2,10 +2,15 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "config/units.h"
 #include "daemon/base/epoch.h"
 #include "daemon/base/shell_word.h"
+#include "daemon/pipeline/claim_headers.h"
+#include "daemon/pipeline/park.h"
 #include "daemon/runs/reason_groups.h"
+#include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {
@@ -22,6 +27,20 @@ bool is_group_id(std::string_view id) {
   return id.size() == group_id_digits && id.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
+// Up to 0.14.0, a parked message has no cause. But its reason goes on with the claim's key, which no worker
+// is shown. The payload may have been copied to failed_store since.
+bool had_unavailable_store(const MessageView& message) {
+  if (is_parked_by_store_outage(message.fields())) return true;
+  if (!message.claim()) return false;
+  std::vector<std::string> keys = originals_of(message.fields(), message.claim()->key);
+  keys.push_back(message.claim()->key);
+  const std::string_view reason = header_text(message.fields(), error_header);
+  const auto is_about = [reason](const std::string& name) {
+    return reason.starts_with(fmt::format("{}: claim {}: ", store_outage_cause, name));
+  };
+  return std::ranges::any_of(keys, is_about) || std::ranges::any_of(keys, is_about, proto::object_name);
+}
+
 }  // namespace
 
 std::string SelectorOptions::words() const {
@@ -34,6 +53,7 @@ std::string SelectorOptions::words() const {
   add("--id", id);
   add("--older-than", older_than);
   add("--match", match);
+  if (store_unavailable) out += out.empty() ? "--store-unavailable" : " --store-unavailable";
   return out;
 }
 
@@ -62,6 +82,7 @@ Result<Selector> Selector::of(const SelectorOptions& options) {
 
 bool Selector::takes(const MessageView& message) const {
   if (match_ && !match_->matches(message.fields())) return false;
+  if (options_.store_unavailable && !had_unavailable_store(message)) return false;
   if (options_.id && options_.id != message.header().text(proto::message_id) &&
       options_.id != message.header().text(proto::correlation_id) &&
       options_.id != message.text_of(proto::slip_id_header))

@@ -12,6 +12,7 @@ namespace bellhop {
 // As the command line has them.
 struct SelectorOptions {
   std::optional<std::string> reason, group, id, older_than, match;
+  bool store_unavailable = false;
 
   // For a shell. Empty: all messages are selected.
   std::string words() const;
@@ -25,7 +26,9 @@ class Selector {
   static Result<Selector> of(const SelectorOptions& options);
 
   const SelectorOptions& options() const { return options_; }
-  bool takes_all() const { return !options_.expects_some() && !options_.older_than && !match_; }
+  bool takes_all() const {
+    return !options_.expects_some() && !options_.older_than && !match_ && !options_.store_unavailable;
+  }
   bool takes(const MessageView& message) const;
 
  private:

@@ -250,6 +250,17 @@ int Commands::with_config(const Result<std::optional<config::Source>>& source, c
                                                           : "`bellhop init` writes a file"));
 }
 
+Result<std::string> Commands::ask_status() const {
+  constexpr uint64_t within_ms = 5000;
+  const Result<std::string> socket = find_admin_socket(location_, within_ms);
+  if (!socket) return Error{socket.error()};
+  auto answer = AdminClient(socket.value()).get("/status", within_ms);
+  if (!answer) return Error{answer.error()};
+  if (answer.value().status != 200)
+    return Error{socket.value() + " answered with status " + std::to_string(answer.value().status)};
+  return std::move(answer.value().body);
+}
+
 CLI::App* Commands::find(const std::string& name) const {
   return runs_.contains(name) ? app_->get_subcommand(name) : nullptr;
 }

@@ -55,6 +55,8 @@ class Commands {
   // Passes the configuration on, or says why there is none. `wanted` is the argument that would name it.
   int with_config(const Result<std::optional<config::Source>>& source, const char* wanted,
                   const std::function<int(const config::Source&)>& run) const;
+  // For the `run` of a command with a configuration: the running bellhop's status, as JSON. Waits.
+  Result<std::string> ask_status() const;
 
  private:
   struct Tail {
