@@ -33,6 +33,9 @@ if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT BELLHOP_SANITIZE)  # Release, RelWithDeb
   # The bounds checks make small functions look larger. Within its usual limit, gcc then calls subspan() instead of
   # inlining it. A higher limit than this one would take an idle sidecar above 19 MiB.
   target_compile_options(bellhop_options INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=inline-unit-growth=60>)
+  # Debuggers match symbols by the build ID, which must not depend on the checkout's folder.
+  target_compile_options(bellhop_options INTERFACE -fdebug-prefix-map=${PROJECT_SOURCE_DIR}=.)
+  target_link_options(bellhop_options INTERFACE -fdebug-prefix-map=${PROJECT_SOURCE_DIR}=. -Wl,--build-id)
 endif()
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)

@@ -36,9 +36,14 @@ RUN --mount=type=cache,target=/root/.cache/ccache \
       CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache && \
     cmake --preset release -DBELLHOP_TESTS=OFF -DBELLHOP_COMMIT="$BELLHOP_COMMIT" && \
     cmake --build --preset release --target bellhop -j "$(nproc)" && \
+    objcopy --compress-debug-sections build/release/daemon/bellhop /bellhop.debug && \
     strip -o /usr/bin/bellhop build/release/daemon/bellhop
 COPY deploy/image-root.sh deploy/gcc-runtime.txt deploy/
 RUN deploy/image-root.sh /usr/bin/bellhop /image
+
+# For deploy/image --symbols.
+FROM scratch AS symbols
+COPY --from=build /bellhop.debug /
 
 FROM scratch
 COPY --from=build /image/ /

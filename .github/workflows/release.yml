@@ -124,6 +124,7 @@ jobs:
         with:
           name: release
           path: build/files
+      - run: rm build/files/{bellhop-dbgsym_*,*.debug} # debug symbols cannot be run
       - run: deploy/release/smoke amqp://guest:guest@127.0.0.1:5672 build/files/*${{ matrix.architecture }}*
 
   draft:

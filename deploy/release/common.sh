@@ -35,13 +35,23 @@ name_release() {
 package_file() { echo "bellhop_${version}_$1_debian$2.deb"; }
 archive_file() { echo "bellhop-$version-linux-$1.tar.gz"; }
 image_file() { echo "bellhop_${version}_$1_image.tar"; }
+# symbols_file FILE: where the debug symbols of one of those are.
+symbols_file() {
+  case $1 in
+    *.deb) echo "bellhop-dbgsym_${1#bellhop_}" ;;
+    *) echo "${1%.tar*}.debug" ;;
+  esac
+}
 
 # The files that deploy/release/build makes, on all machines together.
 built_files() {
-  local architecture debian
+  local architecture debian file
   for architecture in "${architectures[@]}"; do
     for debian in "${debians[@]}"; do package_file "$architecture" "$debian"; done
     archive_file "$architecture"
     image_file "$architecture"
+  done | while read -r file; do
+    echo "$file"
+    symbols_file "$file"
   done
 }

@@ -92,7 +92,8 @@ def test_a_base_goes_also_when_the_build_fails(host, tmp_path):
 @pytest.mark.parametrize("arguments, code, words", [
     (["--help"], 0, "--output FILE"), (["--tga", "x"], 2, "unknown argument --tga"), (["--tag"], 2, "--tag needs a value"),
     (["x"], 2, "unknown argument x"), (["--with", "kaniko"], 2, "docker or buildah"), (["--base", "/nowhere/debian"], 1, "no folder /nowhere/debian"),
-    (["--output", "/etc/passwd"], 1, "already there")])
+    (["--output", "/etc/passwd"], 1, "already there"),
+    (["--symbols", "/nowhere/file"], 1, "--symbols: there is no folder /nowhere")])
 def test_what_it_cannot_do_it_says(host, arguments, code, words):
     done = host(buildah=BUILDAH)(*arguments)
     assert done.returncode == code

@@ -72,17 +72,23 @@ def test_this_checkout_can_be_rehearsed():
     assert run(ROOT / "deploy/release/plan").stdout == f"kind=rehearsal\nversion={VERSION}-rehearsal\n"
 
 
-@pytest.mark.parametrize("kind, version, writes, asked, name", [
-    ("package", "1.2.3", '"${!#}/bellhop_1.deb"', r"/\S+", r"bellhop_1\.2\.3_\w+_debian\d+\.deb"),
-    ("package", "1.2.3-rc.1", '"${!#}/bellhop_1.deb"', r"--pre-release rc\.1 /\S+", r"bellhop_1\.2\.3-rc\.1_\w+\.deb"),
-    ("archive", "1.2.3-rc.1", '"$1/bellhop-1.tar.gz"', r"/\S+", r"bellhop-1\.2\.3-rc\.1-linux-\w+\.tar\.gz"),
-    ("image", "1.2.3", '"$4"', r"--tag ghcr\.io/acme/bell:1\.2\.3 .*source=https://github\.com/Acme/Bell",
-     r"bellhop_1\.2\.3_\w+_image\.tar")])
-def test_a_built_file_gets_its_published_name(scripts, tmp_path, kind, version, writes, asked, name):
-    write_script(tmp_path / "deploy" / kind, f'echo -n "$*" >{writes}')
+WRITES = {"package": ['"${!#}/bellhop_1.deb"', '"${!#}/bellhop-dbgsym_1.deb"'],
+          "archive": ['"$1/bellhop-1.tar.gz"', '"$1/bellhop-1.debug"'], "image": ['"$4"', '"$6"']}
+
+
+@pytest.mark.parametrize("kind, version, asked, name, symbols", [
+    ("package", "1.2.3", r"/\S+", r"bellhop_(1\.2\.3_\w+_debian\d+)\.deb", "bellhop-dbgsym_{}.deb"),
+    ("package", "1.2.3-rc.1", r"--pre-release rc\.1 /\S+", r"bellhop_(1\.2\.3-rc\.1_\w+)\.deb",
+     "bellhop-dbgsym_{}.deb"),
+    ("archive", "1.2.3-rc.1", r"/\S+", r"(bellhop-1\.2\.3-rc\.1-linux-\w+)\.tar\.gz", "{}.debug"),
+    ("image", "1.2.3", r"--tag ghcr\.io/acme/bell:1\.2\.3 .*source=https://github\.com/Acme/Bell",
+     r"(bellhop_1\.2\.3_\w+_image)\.tar", "{}.debug")])
+def test_a_built_file_and_its_symbols_get_their_published_names(scripts, tmp_path, kind, version, asked, name, symbols):
+    write_script(tmp_path / "deploy" / kind, 'echo -n "$*" >{}; echo -n symbols >{}'.format(*WRITES[kind]))
     assert run(scripts / "build", kind, "Acme/Bell", version, tmp_path / "new/files").returncode == 0
-    [file] = (tmp_path / "new/files").iterdir()
-    assert re.fullmatch(name, file.name) and re.fullmatch(asked, file.read_text())
+    files = {file.name: file.read_text() for file in (tmp_path / "new/files").iterdir()}
+    [built] = filter(None, (re.fullmatch(name, each) for each in files))
+    assert re.fullmatch(asked, files.pop(built[0])) and files == {symbols.format(built[1]): "symbols"}
 
 
 @pytest.mark.parametrize("words, says", [

@@ -20,7 +20,9 @@ RELEASE = f"{VERSION}-rc.1"
 IMAGE = f"ghcr.io/acme/bellhop:{RELEASE}"
 BUILT = [name for architecture in ("amd64", "arm64") for name in (
     f"bellhop_{RELEASE}_{architecture}_debian12.deb", f"bellhop_{RELEASE}_{architecture}_debian13.deb",
-    f"bellhop-{RELEASE}-linux-{architecture}.tar.gz", f"bellhop_{RELEASE}_{architecture}_image.tar")]
+    f"bellhop-{RELEASE}-linux-{architecture}.tar.gz", f"bellhop_{RELEASE}_{architecture}_image.tar",
+    f"bellhop-dbgsym_{RELEASE}_{architecture}_debian12.deb", f"bellhop-dbgsym_{RELEASE}_{architecture}_debian13.deb",
+    f"bellhop-{RELEASE}-linux-{architecture}.debug", f"bellhop_{RELEASE}_{architecture}_image.debug")]
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shop"},
        "spec": {"containers": [{"name": "shop", "image": "shop:1"}]}}
 

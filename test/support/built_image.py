@@ -26,7 +26,9 @@ def _sources():
 
 
 def archive():
-    """The archive's path. BELLHOP_TEST_IMAGE names another, which deploy/image --tag bellhop:tested --output made."""
+    """The archive's path. BELLHOP_TEST_IMAGE names another, which deploy/image --tag bellhop:tested --output made.
+
+    Its debug symbols are beside it, with the suffix .debug."""
     if "BELLHOP_TEST_IMAGE" in os.environ:
         return pathlib.Path(os.environ["BELLHOP_TEST_IMAGE"])
     build = ROOT / "build"
@@ -34,10 +36,11 @@ def archive():
         fcntl.flock(lock, fcntl.LOCK_EX)
         path = build / f"image-{_sources()}.tar"
         if not path.exists():
-            for other in build.glob("image-*.tar"):
+            for other in build.glob("image-*"):
                 other.unlink()
             with Engine() as engine:
                 _build(engine, engine.folder / "image.tar")
+                shutil.move(engine.folder / "image.debug", path.with_suffix(".debug"))
                 shutil.move(engine.folder / "image.tar", path)
         return path
 
@@ -55,7 +58,8 @@ def _build(engine, path):
     with DebianRoot() as debian:
         import_debian(engine, debian, MICROMAMBA)
         said = engine.run(["env", f"BELLHOP_MICROMAMBA_IMAGE={MICROMAMBA}", ROOT / "deploy" / "image",
-                           "--with", "buildah", "--tag", NAME, "--base", debian.folder, "--output", path],
+                           "--with", "buildah", "--tag", NAME, "--base", debian.folder, "--output", path,
+                           "--symbols", path.with_suffix(".debug")],
                           timeout=3000).stdout
     assert f"Built {NAME}: version {VERSION}" in said and "podman run" in said, said[-2000:]
     assert "bellhop-build-base" not in engine.run(["buildah", "images"]).stdout

@@ -13,7 +13,7 @@ import tempfile
 
 import pytest
 
-from support import amqp, http
+from support import amqp, crash, http
 from support.bellhop import Bellhop
 from support.built_image import VERSION
 from support.certificates import shared_authority
@@ -151,6 +151,14 @@ def test_the_archive_is_small_and_the_same_each_time(tarball, unpacked, tmp_path
 def test_program_and_launcher_are_hardened(unpacked):
     assert missing_hardening(unpacked / "lib/bellhop/program") == []
     assert missing_hardening(unpacked / "bin/bellhop", LAYOUT) == []
+
+
+def test_an_aborts_address_resolves_to_its_line(tarball, unpacked, tmp_path):
+    (tmp_path / "lib").symlink_to(unpacked / "lib")
+    shutil.copy(tarball.with_name(f"{unpacked.name}.debug"), tmp_path / "symbols")
+    with tempfile.TemporaryDirectory(dir="/tmp") as short:
+        crash.abort([unpacked / "bin/bellhop"], f"{short}/crash.sock", tmp_path / "core")
+    crash.assert_lines_resolve(crash.documented_command("archive"), tmp_path, "symbols")
 
 
 def test_each_bundled_library_is_listed_with_its_licence(unpacked):

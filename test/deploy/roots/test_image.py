@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 
-from support import amqp
+from support import amqp, crash
 from support.bellhop import ROOT
 from support.built_image import NAME, VERSION
 from support.certificates import shared_authority
@@ -147,6 +147,12 @@ def test_it_is_small(files):
 
 def test_the_images_program_is_hardened(files):
     assert missing_hardening(files / "usr/bin/bellhop") == []
+
+
+def test_an_aborts_address_resolves_to_its_line(files, archive, tmp_path):
+    subprocess.run(["cp", "-a", files, tmp_path / "root"], check=True)
+    crash.abort(["chroot", tmp_path / "root", "/usr/bin/bellhop"], "/tmp/crash.sock", tmp_path / "core")
+    crash.assert_lines_resolve(crash.documented_command("image"), tmp_path, archive.with_suffix(".debug"))
 
 
 def test_its_labels_say_what_it_is(facts):

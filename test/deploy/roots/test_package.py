@@ -1,6 +1,7 @@
 """The Debian package, as deploy/package builds it: installed, used, upgraded, removed and purged in fresh Debian 12 roots."""
 
 import os
+import pathlib
 import re
 import shutil
 import signal
@@ -8,7 +9,7 @@ import subprocess
 
 import pytest
 
-from support import amqp
+from support import amqp, crash
 from support.container import Engine, as_user
 from support.debian_root import DebianRoot, base
 from support.documents import ROOT
@@ -45,7 +46,7 @@ esac
 
 @pytest.fixture(scope="module")
 def package(tmp_path_factory):
-    """Built once; or the file that BELLHOP_TEST_PACKAGE names, with its .changes beside it."""
+    """Built once; or the file that BELLHOP_TEST_PACKAGE names, with its .changes and its symbols beside it."""
     if "BELLHOP_TEST_PACKAGE" in os.environ:
         return os.environ["BELLHOP_TEST_PACKAGE"]
     folder = tmp_path_factory.mktemp("package")
@@ -94,6 +95,19 @@ def test_lintian_finds_nothing(package):
 
 def test_the_packages_program_is_hardened(installed):
     assert missing_hardening(installed.path("/usr/bin/bellhop")) == []
+
+
+def test_an_aborts_address_resolves_to_its_line(installed, package, tmp_path):
+    [symbols] = pathlib.Path(package).parent.glob("bellhop-dbgsym_*.deb")
+    crash.abort(installed.command("/usr/bin/bellhop"), "/tmp/crash.sock", tmp_path / "core")
+    installed.run("dpkg", "--install", installed.put(symbols))
+    try:
+        # The host's gdb stands in for one in the root.
+        root = installed.folder
+        in_root = f"-iex 'set debug-file-directory {root}/usr/lib/debug' -iex 'set sysroot {root}' {root}/usr/bin/"
+        crash.assert_lines_resolve(crash.documented_command("package").replace("/usr/bin/", in_root), tmp_path)
+    finally:
+        installed.run("dpkg", "--purge", "bellhop-dbgsym")
 
 
 def test_the_packages_program_has_only_its_own_folder_as_a_path_to_libraries(installed):
