@@ -40,6 +40,17 @@ void put_event_number(std::string& out, std::string_view name, std::optional<uin
   out.append(digits.data(), written.ptr);
 }
 
+void put_stores(std::string& out, const std::vector<PayloadStore>& stores) {
+  out += R"(,"stores":[)";
+  for (const PayloadStore& store : stores) {
+    out += &store == stores.data() ? R"({"name":)" : R"(,{"name":)";
+    put_json_string(out, std::string_view(store.name).substr(0, name_bytes_max));
+    put_text(out, "place", store.place);
+    out += store.is_foreign ? R"(,"foreign":true})" : "}";
+  }
+  out += ']';
+}
+
 // nlohmann's SAX interface, which builds no document. A known field of the wrong type ends the parse.
 class EventParser {
  public:
@@ -61,7 +72,9 @@ class EventParser {
   }
 
   bool key(const std::string& name) {
+    if (is_in_stores_ && depth_ >= store_depth) return key_in_store(name);
     if (depth_ != 1) return true;
+    is_in_stores_ = name == "stores";
     text_ = text_named(name);
     number_ = text_ == nullptr ? number_named(name) : nullptr;
     flag_ = flag_named(name);
@@ -86,15 +99,43 @@ class EventParser {
   bool number_integer(int64_t) const { return is_unknown(); }
   bool number_float(double, const std::string&) const { return is_unknown(); }
   bool binary(const nlohmann::json::binary_t&) const { return is_unknown(); }
-  bool start_object(size_t) { return depth_++ == 0 || is_unknown(); }
-  bool start_array(size_t) { return depth_++ != 0 && is_unknown(); }
-  bool end_object() { return depth_-- != 0; }
+  bool start_object(size_t) {
+    if (is_in_stores_ && depth_ == store_depth - 1)
+      event_.stores->emplace_back();
+    else if (depth_ != 0 && !is_unknown())
+      return false;
+    ++depth_;
+    return true;
+  }
+  bool start_array(size_t) {
+    if (is_in_stores_ && depth_ == 1)
+      event_.stores.emplace();
+    else if (!is_unknown())
+      return false;
+    ++depth_;
+    return true;
+  }
+  bool end_object() {
+    text_ = nullptr;
+    flag_ = nullptr;
+    return depth_-- != 0;
+  }
   bool end_array() { return depth_-- != 0; }
   static bool parse_error(size_t, const std::string&, const nlohmann::json::exception&) { return false; }
 
  private:
+  static constexpr size_t store_depth = 3;  // in the event, its list of stores, and one of those
+
   bool is_unknown() const {
-    return depth_ != 0 && text_ == nullptr && number_ == nullptr && flag_ == nullptr;
+    return depth_ >= (is_in_stores_ ? store_depth : 1) && text_ == nullptr && number_ == nullptr &&
+           flag_ == nullptr;
+  }
+  bool key_in_store(std::string_view name) {
+    if (depth_ != store_depth) return true;
+    PayloadStore& store = event_.stores->back();
+    text_ = name == "name" ? &store.name : name == "place" ? &store.place : nullptr;
+    flag_ = name == "foreign" ? &store.is_foreign : nullptr;
+    return true;
   }
   std::string* text_named(std::string_view name) {
     if (name == "run") return &event_.run;
@@ -135,6 +176,7 @@ class EventParser {
   std::string outcome_;
   std::optional<uint64_t> version_, time_ms_, position_, attempt_, replays_, count_;
   size_t depth_ = 0;
+  bool is_in_stores_ = false;
   // Where the next value goes. All null: its field is unknown.
   std::string* text_ = nullptr;
   std::optional<uint64_t>* number_ = nullptr;
@@ -169,6 +211,7 @@ void put_run_event(std::string& out, const RunEvent& event) {
   put_event_number(out, "work_ms", event.work_ms);
   put_event_number(out, "delay_ms", event.delay_ms);
   put_event_number(out, "size", event.size_bytes);
+  if (event.stores) put_stores(out, *event.stores);
   put_text(out, "message_id", event.message_id);
   put_text(out, "correlation_id", event.correlation_id);
   put_text(out, "trace_id", event.trace_id);

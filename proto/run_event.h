@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "proto/trace_context.h"
 
@@ -40,6 +41,14 @@ struct StoreTransfer {
   uint64_t size_bytes = 0;
   int64_t began_ms = 0, ended_ms = 0;  // since 1970
   bool operator==(const StoreTransfer&) const = default;
+};
+
+// Where a payload of a run is. It never has the key, which would let the stream's readers fetch the payload.
+struct PayloadStore {
+  std::string name;         // in the writer's configuration; empty: not known
+  std::string place = {};   // the store's id; empty: it has none
+  bool is_foreign = false;  // the key is not named after the run
+  bool operator==(const PayloadStore&) const = default;
 };
 
 // What an event's spans show beyond its line. The stream does not keep it.
@@ -79,6 +88,9 @@ struct RunEvent {
   bool has_edited_body = false, has_edited_headers = false;  // by a replay
   SpanFacts spans;
   std::string correlation_id = {};
+  // Of the payloads that the message had before and after the event. Nothing: the writer does not say, as up
+  // to 0.14.0.
+  std::optional<std::vector<PayloadStore>> stores = {};
 
   bool is_removal() const { return is_discarded || is_moved; }
   bool operator==(const RunEvent&) const = default;

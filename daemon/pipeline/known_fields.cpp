@@ -57,9 +57,12 @@ ParsedHeader::ParsedHeader(const Result<proto::ContentHeader>& decoded)
       KnownFields(header_fields()),
       is_readable(decoded.ok()) {}
 
+bool ParsedHeader::has_claim() const {
+  return claim_key && body_bytes == proto::claim_prefix_bytes + claim_key->size();
+}
+
 uint64_t ParsedHeader::payload_bytes() const {
-  const bool is_claim = claim_key && body_bytes == proto::claim_prefix_bytes + claim_key->size();
-  return is_claim && claim_bytes >= 0 ? static_cast<uint64_t>(claim_bytes) : body_bytes;
+  return has_claim() && claim_bytes >= 0 ? static_cast<uint64_t>(claim_bytes) : body_bytes;
 }
 
 }  // namespace bellhop

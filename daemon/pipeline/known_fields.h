@@ -31,7 +31,8 @@ struct ParsedHeader : proto::ContentHeader, KnownFields {
   // A payload that cannot be decoded gives an empty header.
   explicit ParsedHeader(Bytes payload) : ParsedHeader(proto::decode_content_header(payload)) {}
 
-  // Headers may have been copied, so a claim's size counts only if the body can be that claim.
+  // Headers may have been copied, so those of a claim count only if the body can be that claim.
+  bool has_claim() const;
   uint64_t payload_bytes() const;
 
   bool is_readable = true;

@@ -1,8 +1,23 @@
 #include "daemon/pipeline/run_events.h"
 
+#include <algorithm>
+
+#include "daemon/claims/key_prefix.h"
+#include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/undo.h"
 
 namespace bellhop {
+
+proto::PayloadStore payload_store_of(std::string_view run, std::string_view key, std::string store,
+                                     std::string place) {
+  return {std::move(store), std::move(place),
+          run.empty() || key_prefix_of(proto::object_name(key)) != key_prefix_of_run(run)};
+}
+
+void add_store(proto::RunEvent& event, const proto::PayloadStore& store) {
+  if (!event.stores) event.stores.emplace();
+  if (!std::ranges::contains(*event.stores, store)) event.stores->push_back(store);
+}
 
 std::optional<proto::RunEvent> run_event_at(const ParsedHeader& header) {
   if (!header.is_in_run()) return std::nullopt;
@@ -13,6 +28,12 @@ std::optional<proto::RunEvent> run_event_at(const ParsedHeader& header) {
   event.message_id = header.text(proto::message_id);
   event.correlation_id = header.text(proto::correlation_id);
   event.size_bytes = header.payload_bytes();
+  event.stores.emplace();
+  if (header.has_claim()) {
+    ClaimHeaders claim = claim_headers_of(header.table, *header.claim_key);
+    add_store(event,
+              payload_store_of(event.run, *header.claim_key, std::move(claim.store), std::move(claim.place)));
+  }
   event.attempt = std::max(header.attempt, 1U);
   event.replays = header.replays;
   event.is_undoing = header.is_undoing;

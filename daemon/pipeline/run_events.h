@@ -10,8 +10,14 @@
 
 namespace bellhop {
 
-// Run, step, position, attempt, replays, message id, payload size and trace context of a message with this
-// header. Nothing: it has no declared route with a run id, or is past its last step.
+// For the payload with this key, in that store. `run` is empty for a message that has no run yet.
+proto::PayloadStore payload_store_of(std::string_view run, std::string_view key, std::string store,
+                                     std::string place);
+// Unless the event has it already.
+void add_store(proto::RunEvent& event, const proto::PayloadStore& store);
+
+// Run, step, position, attempt, replays, message id, payload's size and store, and trace context of a message
+// with this header. Nothing: it has no declared route with a run id, or is past its last step.
 std::optional<proto::RunEvent> run_event_at(const ParsedHeader& header);
 
 // The tracked pipeline to one of whose steps this exchange and routing key lead; null for any other place.

@@ -12,7 +12,8 @@ constexpr size_t run_overhead_bytes = 256;
 size_t text_bytes_of(const proto::RunEvent& event) {
   return 64 + event.run.size() + event.pipeline.size() + event.service.size() + event.message_id.size() +
          event.step.size() + event.next.size() + event.queue.size() + event.reason.size() +
-         event.new_run.size() + event.correlation_id.size();
+         event.new_run.size() + event.correlation_id.size() +
+         (event.stores ? event.stores->capacity() * sizeof(proto::PayloadStore) : 0);
 }
 
 }  // namespace

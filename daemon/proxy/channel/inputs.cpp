@@ -136,7 +136,8 @@ void Inputs::remove(uint64_t tag) {
   input->tag = tag;
   count_--;
   last_found_ = nullptr;
-  refusals_.erase(tag);
+  if (!refusals_.empty()) refusals_.erase(tag);
+  if (!strays_.empty()) strays_.erase(tag);
   compact();
 }
 
@@ -148,7 +149,9 @@ void Inputs::remove_settled(const TagWindow& tags) {
   });
   count_ = entries_->size();
   last_found_ = nullptr;
-  std::erase_if(refusals_, [this](const auto& each) { return find(each.first) == nullptr; });
+  const auto is_gone = [this](const auto& each) { return find(each.first) == nullptr; };
+  std::erase_if(refusals_, is_gone);
+  std::erase_if(strays_, is_gone);
 }
 
 void Inputs::clear() {

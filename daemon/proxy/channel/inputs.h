@@ -18,6 +18,7 @@
 #include "daemon/proxy/channel/input_state.h"
 #include "daemon/proxy/match/ack_wait.h"
 #include "proto/bytes.h"
+#include "proto/run_event.h"
 
 namespace bellhop {
 
@@ -80,6 +81,12 @@ struct Input {
   bool is_answer_under_way() const;
 };
 
+// What is kept of an input that has no Input::run. Few inputs need it.
+struct StrayInput {
+  std::string run;                             // of a slip that is at another step
+  std::optional<proto::PayloadStore> payload;  // as RunInput::payload
+};
+
 class Inputs {
  public:
   bool empty() const { return count_ == 0; }
@@ -125,6 +132,14 @@ class Inputs {
   // The worker has answered. Its first answer ends the time that counts as the step's work.
   void end_work(uint64_t tag, const MessageEvents& events, WorkEnd how = WorkEnd::answered);
 
+  // Both are for an input that is here. The first adds the entry if there is none, and the second returns
+  // null.
+  StrayInput& stray(uint64_t tag) { return strays_[tag]; }
+  const StrayInput* find_stray(uint64_t tag) const {
+    const auto found = strays_.find(tag);
+    return found != strays_.end() ? &found->second : nullptr;
+  }
+
   void mark_acked_early(Input& input) {
     input.is_acked_early = true;
     acked_early_count_++;
@@ -144,6 +159,7 @@ class Inputs {
   Input* last_found_ = nullptr;  // one event looks its input up several times
   size_t count_ = 0, acked_early_count_ = 0;
   std::map<uint64_t, std::string> refusals_;
+  std::map<uint64_t, StrayInput> strays_;
   // Both are derived from the entries.
   std::set<std::pair<uint64_t, uint64_t>> deadlines_;  // due_ms and tag
   std::array<uint32_t, static_cast<size_t>(InputState::in_hop)> waiting_counts_{};

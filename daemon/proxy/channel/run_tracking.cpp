@@ -33,6 +33,7 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
   event.work_ms = state.meter.now_ms - input.arrived_ms;
   if (input.run == nullptr) return;
   event.replays = input.run->replays;
+  if (input.run->payload != nullptr) add_store(event, *input.run->payload);
   if (event.message_id.empty()) event.message_id = input.run->message_id;
   if (input.run->spans != nullptr) event.spans = *input.run->spans;
 }
@@ -96,6 +97,17 @@ void note_fetch(const SessionState& state, const Input& input, const std::string
   spans->fetched = {store, size_bytes, now_ms - (state.meter.now_ms - input.arrived_ms), now_ms};
 }
 
+void note_payload_store(const SessionState& state, Inputs& inputs, uint64_t tag, const ClaimStore& store,
+                        std::string_view key) {
+  const Input* const input = state.config().tracks_runs() ? inputs.find(tag) : nullptr;
+  if (input == nullptr) return;
+  if (input->run == nullptr)
+    inputs.stray(tag).payload = payload_store_of({}, key, store.name(), store.place_id());
+  else if (input->plan->is_tracked)
+    input->run->payload = std::make_unique<proto::PayloadStore>(
+        payload_store_of(input->run->id, key, store.name(), store.place_id()));
+}
+
 std::optional<proto::StoreTransfer> upload_of(const Claim& claim) {
   if (claim.upload_began_ms == 0) return std::nullopt;
   return {{claim.store, claim.size_bytes, claim.upload_began_ms, claim.written_at_ms}};
@@ -140,6 +152,7 @@ RunPlace place_in_run(const SessionState& state, const Input& input) {
   place.position = input.run->position;
   place.is_undoing = input.run->is_undoing;
   place.size_bytes = input.run->size_bytes;
+  place.stores.emplace();
   add_input_facts(place, state, input);
   return place;
 }
@@ -157,7 +170,18 @@ RunPlace place_of_park(const SessionState& state, const Input* input, const Pars
   const config::Pipeline* const pipeline =
       state.snapshot->routing->step_of_queue(queue_beside(parked_queue)).pipeline;
   if (pipeline == nullptr || !pipeline->track) return std::nullopt;
-  return place_in_run(state, pipeline->name, header, input);
+  RunPlace place = place_in_run(state, pipeline->name, header, input);
+  add_failed_store(state, place);
+  return place;
+}
+
+void add_own_store(const SessionState& state, RunEvent& event, const std::string& name) {
+  if (const auto store = state.snapshot->stores->find(name)) add_store(event, {name, store->place_id()});
+}
+
+void add_failed_store(const SessionState& state, RunPlace& place) {
+  if (place && place->stores && !place->stores->empty())
+    add_own_store(state, *place, state.config().failed_store);
 }
 
 std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input* input,
@@ -181,6 +205,7 @@ std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input*
     start.spans.parent = proto::traceparent_in(header.header_fields());
     start.time_ms = epoch_ms();
     hop = start;
+    hop->stores.emplace();
     if (input != nullptr) hop->work_ms = state.meter.now_ms - input->arrived_ms;
     start.time_ms -= static_cast<int64_t>(hop->work_ms.value_or(0));
   }
@@ -188,6 +213,16 @@ std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input*
   if (input != nullptr && input->run != nullptr && input->plan->payload != config::PayloadMode::change)
     hop->size_bytes = input->run->size_bytes;
   return places;
+}
+
+void add_stores_of_hop(HopPlaces& places, const Inputs& inputs, const Input* input,
+                       const std::optional<Claim>& claim) {
+  RunEvent& hop = *places.hop;
+  if (claim) add_store(hop, payload_store_of(hop.run, claim->key, claim->store, claim->place));
+  if (!places.start || input == nullptr) return;
+  places.start->stores.emplace();
+  if (const StrayInput* const stray = inputs.find_stray(input->tag); stray != nullptr && stray->payload)
+    add_store(*places.start, *stray->payload);
 }
 
 void report_settlement(const MessageEvents& events, Channel& channel, uint32_t method,

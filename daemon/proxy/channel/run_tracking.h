@@ -39,8 +39,9 @@ struct RunInput {
   std::string encrypted_store;    // for its result; empty: its payload is not encrypted
   mutable uint64_t acked_ms = 0;  // SessionHost::now_ms
   mutable InputIndex::Entry entry;
-  mutable std::shared_ptr<FailureWatch> watch;  // null without `fails_to`
-  std::unique_ptr<proto::SpanFacts> spans;      // null without `traces`
+  mutable std::shared_ptr<FailureWatch> watch;           // null without `fails_to`
+  std::unique_ptr<proto::SpanFacts> spans;               // null without `traces`
+  mutable std::unique_ptr<proto::PayloadStore> payload;  // with `track`, once a store has given it
 };
 
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's
@@ -52,6 +53,9 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
 // These add to an input's spans, if it has any.
 void note_wait(const Input& input, std::optional<uint64_t> wait_ms);
 void note_fetch(const SessionState& state, const Input& input, const std::string& store, uint64_t size_bytes);
+// For the events of a tracked run. A claim need not have headers that name its store.
+void note_payload_store(const SessionState& state, Inputs& inputs, uint64_t tag, const ClaimStore& store,
+                        std::string_view key);
 // Nothing: the payload was stored for an earlier message.
 std::optional<proto::StoreTransfer> upload_of(const Claim& claim);
 // A hop's upload, and a link to its trace if that is not the run's.
@@ -71,6 +75,9 @@ RunPlace backdated(RunPlace place, uint64_t ago_ms);
 RunPlace place_of_park(const SessionState& state, const Input* input, const ParsedHeader& header,
                        const std::string& parked_queue);
 
+// For a message that goes to a queue of failed messages, and so may get a copy of its payload.
+void add_failed_store(const SessionState& state, RunPlace& place);
+
 struct HopPlaces {
   RunPlace start;  // if the hop gives the message its slip
   RunPlace hop;
@@ -79,6 +86,13 @@ struct HopPlaces {
 std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input* input,
                                          const ParsedHeader& header, uint64_t body_bytes,
                                          const NextStop& next);
+
+// Adds the stores of the hop's payload, and of the payload with which a run begins here. `inputs` has
+// `input`, which may be null. Precondition: `places.hop` is set.
+void add_stores_of_hop(HopPlaces& places, const Inputs& inputs, const Input* input,
+                       const std::optional<Claim>& claim);
+// Of this sidecar's store with that name, which may get a payload of the run.
+void add_own_store(const SessionState& state, proto::RunEvent& event, const std::string& name);
 
 // Reports a client's basic.ack, nack or reject for each input of a step that it covers. `is_ignored`: a
 // reply, a resend or a failure's copy has taken the delivery that it names.

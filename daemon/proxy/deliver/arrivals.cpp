@@ -328,6 +328,9 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
     out.digests_body = header.text(proto::message_id).empty();
   }
   if (out.has_copy) resends_.expect(input, attempt);
+  // Its result's key is named after the run, and the copy may be in a scratch file by then.
+  if (input.run == nullptr && out.has_copy && header.has_route() && !header.slip.run_id.empty())
+    channel.inputs.stray(input.tag).run = header.slip.run_id.substr(0, UINT8_MAX);
   channel.inputs.add(std::move(input));
 }
 
@@ -362,9 +365,9 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   copies_.append(out.copy, payload);
   Input* const input = channel.inputs.find(out.tag);
   constexpr uint64_t run_bytes = sizeof(RunInput) + 96;  // with its node in the index
-  CopyPlace place = is_last
-                        ? copies_.finish(out.copy, input != nullptr && input->run != nullptr ? run_bytes : 0)
-                        : CopyPlace{};
+  const bool has_run =
+      input != nullptr && (input->run != nullptr || channel.inputs.find_stray(out.tag) != nullptr);
+  CopyPlace place = is_last ? copies_.finish(out.copy, has_run ? run_bytes : 0) : CopyPlace{};
   if (input == nullptr) return;  // a recover has come meanwhile
   if (input->run != nullptr && input->run->watch != nullptr && out.payload != config::PayloadMode::none)
     input->run->watch->add(out.received_bytes == payload.size() ? inline_payload_of(payload) : payload);

@@ -64,6 +64,9 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     record.tracked = tracked_start_of(message.snapshot, stamped.exchange, stamped.routing_key, sent_header(),
                                       message.header.body_bytes);
     if (record.tracked != nullptr && claim != nullptr) record.tracked->event.spans.stored = upload_of(*claim);
+    // A local payload is on its way to the route's store.
+    if (record.tracked != nullptr && is_local)
+      record.tracked->event.stores = std::vector<proto::PayloadStore>{{message.plan.claim_check.store}};
   }
   if (state_.client.gets_reports) {
     state_.local->report_ids(channel.id,

@@ -14,19 +14,20 @@ std::string_view run_in(const KnownFields& header) {
 }
 
 // The view lives as long as the input.
-std::string_view run_of_input(const Input* input) {
+std::string_view run_of_input(const Channels& channels, const ChannelTag& place) {
+  const auto [channel, input] = channels.find_input(place);
   if (input == nullptr) return {};
   if (input->run != nullptr) return input->run->id;
-  const SharedAttempt copy = input->copy ? Copies::share(input->copy) : nullptr;
-  return copy != nullptr ? run_in(copy->header) : std::string_view();
+  const StrayInput* const stray = channel->inputs.find_stray(input->tag);
+  return stray != nullptr ? stray->run : std::string_view();
 }
 
 std::string_view run_of_result(const Channels& channels, const PublishAssembly& in, const PublishJob& job,
                                const KnownFields& header) {
-  if (in.reply != nullptr) return run_of_input(channels.find_input(in.reply->input).input);
+  if (in.reply != nullptr) return run_of_input(channels, in.reply->input);
   if (job.input == nullptr || !job.input->borrows_slip) return run_in(header);
   if (job.input->original != nullptr) return run_in(job.input->original->header);
-  return run_of_input(channels.find_input(job.input->place).input);
+  return run_of_input(channels, job.input->place);
 }
 
 bool starts_run(const SessionState& state, const PublishJob& job, const ParsedHeader& header) {

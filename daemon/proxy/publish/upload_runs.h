@@ -8,9 +8,6 @@
 // Whether a start's slip was copied depends on the deliveries that the sidecar holds, so that is decided here
 // too, and the stamp follows it.
 //
-// One case is missed. If an input's slip is not at the step of its queue, only the input's copy has the run's
-// id, and that copy may be in a scratch file. A result without a slip of its own then falls under rule 1.
-//
 // One thread (the session's).
 #pragma once
 

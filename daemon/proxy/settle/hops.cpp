@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "config/plan_header.h"
+#include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
@@ -326,8 +327,18 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
   if (!hop->is_park)
     hop->places =
         places_of_hop(state_, named.input, request.header_with_slip(), request.body_bytes, hop->next);
-  if (hop->places != nullptr && hop->places->hop && state_.config().traces)
-    note_result(hop->places->hop->spans, request.header, hop->stored.claim());
+  if (hop->places != nullptr && hop->places->hop) {
+    RunPlace& place = hop->places->hop;
+    if (state_.config().traces) note_result(place->spans, request.header, hop->stored.claim());
+    add_stores_of_hop(*hop->places, (named.input != nullptr ? *named.channel : request.channel).inputs,
+                      named.input, hop->stored.claim());
+    if (hop->is_park || (hop->next.is_undoing && hop->next.step == config::failed_step))
+      add_failed_store(state_, place);
+    // UnsentResults stores a large answer that its caller cannot get.
+    if (const config::ClaimCheck& rule = request.plan.claim_check;
+        hop->is_for_caller && rule.offloads() && hop->frames.size() >= rule.threshold_bytes)
+      add_own_store(state_, *place, rule.store);
+  }
   if (const auto* pipeline = std::exchange(hop->next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->size_bytes = request.body_bytes;
   hop->routing_key = request.publish.routing_key;

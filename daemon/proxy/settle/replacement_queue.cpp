@@ -436,6 +436,7 @@ void ReplacementQueue::report_confirmed(const Sending& sending) {
         facts, place_of_park(state_, &sending.input, attempt.header, sending.to.routing_key));
   RunPlace place;
   if (plan.is_tracked) place = place_in_run(state_, plan.pipeline, attempt.header, &sending.input);
+  if (place && sending.disposal.outcome != FailureOutcome::retried) add_failed_store(state_, place);
   state_.events.report(event::Failed{plan, sending.disposal, sending.to.routing_key}, facts,
                        backdated(std::move(place), host_.now_ms() - batch.began_ms));
 }

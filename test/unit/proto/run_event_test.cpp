@@ -51,6 +51,24 @@ TEST_CASE("removals and edits are fields beside an outcome that every release kn
   REQUIRE(decode_run_event(line_of(event)) == event);
 }
 
+TEST_CASE("a run event tells no stores from unknown ones", "[run_event]") {
+  RunEvent event = retry_event();
+  event.stores.emplace();
+  REQUIRE(decode_run_event(line_of(event)) == event);
+  event.stores = std::vector<PayloadStore>{{"claims", "0123456789ab"}, {"", "", true}};
+  REQUIRE(line_of(event).contains(
+      R"("stores":[{"name":"claims","place":"0123456789ab"},{"name":"","foreign":true}])"));
+  REQUIRE(decode_run_event(line_of(event)) == event);
+
+  const std::string begin =
+      R"({"v":1,"run":"r","outcome":"hop","time_ms":1,"pipeline":"p","step":"a","stores":)";
+  REQUIRE(decode_run_event(begin + R"([{"name":"a","new":[{"name":1}]}],"x":[1]})").value().stores ==
+          std::vector<PayloadStore>{{"a"}});
+  for (const char* wrong :
+       {"1", "{}", R"(["a"])", "[[]]", R"([{"name":1}])", R"([{"name":{}}])", R"([{"foreign":"x"}])"})
+    REQUIRE(!decode_run_event(begin + wrong + "}"));
+}
+
 TEST_CASE("a run event with the longest and worst texts is still readable", "[run_event]") {
   RunEvent event = retry_event();
   for (std::string* text : {&event.run, &event.pipeline, &event.service, &event.message_id, &event.step,
