@@ -104,8 +104,8 @@ class StoreDriver {
   virtual RunObjects find_runs(const RunSearch& /*search*/) const {
     return {{}, {"it cannot be listed from outside the sidecar"}};
   }
-  // Blocks. Erases what find_runs() has found, which is not empty. A dry run only finds out whether the store
-  // would keep that all the same.
+  // Blocks. Erases what find_runs() has found. A dry run only finds out whether the store would keep that all
+  // the same. Without objects, it finds out whether the store has kept what was erased earlier.
   virtual RunObjects erase(const std::vector<RunObject>& objects, bool /*dry_run*/,
                            const ShowCount& /*show_count*/) const {
     return {objects, {"nothing can be erased from outside the sidecar"}};

@@ -65,6 +65,8 @@ class EventSource {
   void skim_rest(Skim skim);
   // Of the message whose events are being given or skimmed.
   uint64_t offset() const { return next_offset_ - 1; }
+  // After a read() from the first event: the broker has dropped earlier ones.
+  bool is_truncated() const { return first_offset_.value_or(0) != 0; }
   // Those in front of what read() has read.
   Result<void> read_earlier(const Wants& wants, const Each& each);
   // Those that came after open(), until `goes_on`, which is called ten times a second, returns false. Waits

@@ -35,7 +35,36 @@ class Restarts {
   std::multimap<std::string, std::string> successors_;
 };
 
-Result<void> add_summaries(EventSource& events, NamedRuns& named) {
+RunRecord record_of(std::vector<proto::RunEvent> events) {
+  RunRecord record;
+  std::set<std::string> first_message_ids, first_correlation_ids;
+  for (const proto::RunEvent& event : events) {
+    const bool is_start = event.outcome == proto::RunOutcome::start;
+    // A message that was published past bellhop has no start.
+    if ((is_start || (event.position == 0 && !event.is_undoing)) && !event.message_id.empty())
+      first_message_ids.insert(event.message_id);
+    if (is_start) {
+      first_correlation_ids.insert(event.correlation_id);
+      record.start_ids.insert({event.message_id, event.correlation_id});
+    }
+    if (!event.stores) {
+      record.has_silent_event = true;
+      record.has_silent_start |= is_start;
+      continue;
+    }
+    record.has_inline_body |= event.stores->empty() && event.size_bytes != 0U;
+    for (const proto::PayloadStore& store : *event.stores) {
+      if (!std::ranges::contains(record.stores, store)) record.stores.push_back(store);
+      record.starts_with_foreign_key |= is_start && store.is_foreign;
+    }
+  }
+  record.is_shared = first_message_ids.size() > 1 || first_correlation_ids.size() > 1;
+  const bool is_cut = events.size() == RunTable::run_events_max;
+  record.summary = history_of(std::move(events), is_cut).summary;
+  return record;
+}
+
+Result<void> add_records(EventSource& events, NamedRuns& named) {
   std::map<std::string, std::vector<proto::RunEvent>, std::less<>> events_of;
   for (const auto& [id, jobs] : named.jobs) {
     for (const JobRuns& job : jobs) {
@@ -49,13 +78,7 @@ Result<void> add_summaries(EventSource& events, NamedRuns& named) {
   auto read = events.read(
       {}, [&events_of](std::string_view run) { return events_of.contains(run); }, add);
   for (auto& [run, own] : events_of) {
-    std::set<std::string> first_ids;
-    for (const proto::RunEvent& each : own) {
-      if (each.position == 0 && !each.is_undoing && !each.message_id.empty())
-        first_ids.insert(each.message_id);
-    }
-    if (first_ids.size() > 1) named.shared.insert(run);
-    if (!own.empty()) named.summaries.emplace(run, history_of(std::move(own)).summary);
+    if (!own.empty()) named.records.emplace(run, record_of(std::move(own)));
   }
   return read;
 }
@@ -69,15 +92,19 @@ Result<NamedRuns> find_named_runs(const RunSource& source, const std::vector<std
   std::map<std::string, std::set<std::string>> runs_of;
   for (const std::string& id : ids) runs_of[id];
   Restarts restarts;
-  const auto add = [&runs_of, &restarts](const proto::RunEvent& event) {
+  NamedRuns named;
+  const auto add = [&runs_of, &restarts, &named](const proto::RunEvent& event) {
     restarts.add(event);
+    if (!named.first_event_ms) named.first_event_ms = event.time_ms;
+    if (!event.correlation_id.empty() && runs_of.contains(event.correlation_id))
+      named.correlation_ids.insert(event.correlation_id);
     for (const std::string* const id : {&event.run, &event.message_id, &event.correlation_id}) {
       if (const auto found = runs_of.find(*id); found != runs_of.end()) found->second.insert(event.run);
     }
   };
   const auto wants_all = [](std::string_view) { return true; };
   if (auto read = events.read({}, wants_all, add); !read) return Error{read.error()};
-  NamedRuns named;
+  named.is_truncated = events.is_truncated();
   for (const auto& [id, runs] : runs_of) {
     std::set<JobRuns> jobs;
     for (const std::string& run : runs) {
@@ -86,7 +113,7 @@ Result<NamedRuns> find_named_runs(const RunSource& source, const std::vector<std
     if (!jobs.empty()) named.jobs[id].assign(jobs.begin(), jobs.end());
   }
   if (with_summaries == WithSummaries::no || named.jobs.empty()) return named;
-  if (auto read = add_summaries(events, named); !read) return Error{read.error()};
+  if (auto read = add_records(events, named); !read) return Error{read.error()};
   return named;
 }
 

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -19,10 +20,23 @@ namespace bellhop {
 
 using JobRuns = std::vector<std::string>;  // ids, the first run first
 
+// What a run's events say about the places of its data, and about whose it is.
+struct RunRecord {
+  RunSummary summary;
+  std::vector<proto::PayloadStore> stores = {};
+  std::set<std::string> start_ids = {};  // the message ids and correlation ids of its starts
+  bool is_shared = false;                // a publisher gave its id to several messages
+  bool has_silent_start = false, has_silent_event = false;  // which does not name its stores
+  bool has_inline_body = false;
+  bool starts_with_foreign_key = false;
+};
+
 struct NamedRuns {
   std::map<std::string, std::vector<JobRuns>> jobs;  // by the id that names them; it lacks unknown ids
-  std::map<std::string, RunSummary> summaries;       // by run, if they were asked for
-  std::set<std::string> shared;  // with the summaries: runs whose id a publisher gave to several messages
+  std::map<std::string, RunRecord> records;          // by run, if summaries were asked for
+  std::set<std::string> correlation_ids;             // those of the ids that an event has as such
+  std::optional<int64_t> first_event_ms;             // of the whole stream; nothing: it has no event
+  bool is_truncated = false;                         // the broker has dropped earlier events
 };
 
 enum class WithSummaries : uint8_t { no, yes };

@@ -149,6 +149,26 @@ def test_a_bucket_that_keeps_what_is_deleted_is_no_success(setting, cloud, metho
     expect_kept(setting(LOGIN), cloud, words, is_foreseen=method == "HEAD")
 
 
+@pytest.mark.parametrize("cloud, fields", [
+    ("s3", {"x-amz-delete-marker": "true"}), ("azure", {"x-ms-delete-type-permanent": "false"}), ("s3", {}),
+], indirect=["cloud"], ids=["s3 versioning", "azure soft delete", "neither"])
+def test_an_erasure_that_finds_only_the_message_asks_the_bucket(setting, cloud, name, fields):
+    def amend(request, headers):
+        cloud.amend(request, headers)
+        if request.method == "DELETE":
+            headers.update(fields)
+    cloud.proxy.amend = amend
+    line = name("line")
+    here = setting({**LOGIN, "pipelines": {line: {"steps": ["a"]}}})
+    channel = here.up.channel
+    channel.declare(f"{line}.failed", arguments={"x-expires": 120000})
+    channel.publish("", f"{line}.failed", b"small", headers={"x-acemq-route-id": line})
+    channel.expect("basic.ack")
+    code, said = erase(here, line)
+    assert (code, said["messages"], cloud.names()) == (int(bool(fields)), 1, [])
+    assert ["may still be recovered" in each for each in said["problems"]] == [True] * code
+
+
 @pytest.mark.parametrize("cloud", ["gcs"], indirect=True)
 @pytest.mark.parametrize("status, answer, words", [
     (200, {"versioning": {"enabled": True}}, "has versioning"),

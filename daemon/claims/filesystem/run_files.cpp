@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "daemon/base/mount_watch.h"
+#include "daemon/claims/filesystem/directory_id.h"
 #include "daemon/claims/filesystem/failure_records.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/claims/key_prefix.h"
@@ -34,7 +35,9 @@ RunObjects find_run_files(const StorePlace& place, const std::set<std::string, s
   const MountWatch::Listing listing(place.path);
   const auto entries = directory.value().list();
   if (!entries) return {{}, {"it cannot be listed: " + errno_text(errno)}};
-  RunObjects found;
+  DirectoryId id(place);
+  id.read(directory.value());
+  RunObjects found{.place = id.get()};
   for (errno = 0; const dirent* entry = readdir(entries.get()); errno = 0) {
     MountWatch::note_progress();
     RunObject file = file_named(entry->d_name);

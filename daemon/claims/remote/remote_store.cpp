@@ -60,11 +60,14 @@ void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::str
 
 }  // namespace
 
-// The endpoint is no part of the id, because one bucket can be reached by several.
+std::string place_id_of(const RemoteCore& core) {
+  const Dialect::Place place = core.dialect->place();
+  return hashed_id(place.name + "/" + place.prefix);
+}
+
 RemoteStore::RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys)
     : StoreBackend(core->name, keys), core_(std::move(core)) {
-  const Dialect::Place place = core_->dialect->place();
-  place_id_ = hashed_id(place.name + "/" + place.prefix);
+  place_id_ = place_id_of(*core_);
 }
 
 std::string RemoteStore::endpoint_id() const {

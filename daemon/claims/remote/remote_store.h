@@ -11,6 +11,9 @@
 
 namespace bellhop {
 
+// The endpoint is no part of the id, because one bucket can be reached by several.
+std::string place_id_of(const RemoteCore& core);
+
 class RemoteStore : public StoreBackend {
  public:
   RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys);

@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <span>
 
+#include "daemon/claims/digest.h"
 #include "daemon/claims/key_prefix.h"
 #include "daemon/claims/remote/payload_sweep.h"
+#include "daemon/claims/remote/remote_probe.h"
+#include "daemon/claims/remote/transfer.h"
 
 namespace bellhop {
 
@@ -55,10 +58,26 @@ std::string why_removals_stay(const std::shared_ptr<RemoteCore>& core,
   const Dialect& dialect = *core->dialect;
   if (auto settings = dialect.get_removal_settings())
     return dialect.kept_by_settings(wait_for_call(core, core->call(std::move(*settings))));
+  if (objects.empty()) return {};
   const RunObject& newest = *std::ranges::max_element(objects, {}, &RunObject::written_at_s);
   if (newest.kind != RunObject::Kind::payload) return {};
   const RemoteAnswer answer = wait_for_call(core, core->call("HEAD", newest.name, Operation::head));
   return answer.ok() && dialect.shows_versioning(Operation::head, answer) ? "has versioning" : "";
+}
+
+// Asking for the bucket's settings or its old versions would need further permissions.
+Result<std::string> why_test_object_stays(const std::shared_ptr<RemoteCore>& core) {
+  constexpr std::string_view text = "bellhop erase writes and removes this";
+  const std::string key = probe_name_prefix + core->keys.next();
+  const auto write = core->call(core->dialect->put(key, md5_of(as_bytes(text))), Operation::put);
+  write->request.body = std::make_shared<TextBody>(std::string(text));
+  if (core->dialect->signs_payloads()) write->request.sha256 = sha256_hex(as_bytes(text));
+  const RemoteAnswer written = wait_for_call(core, write);
+  if (!written.ok()) return Error{core->problem(written, "PUT of a test object")};
+  const RemoteAnswer removed = wait_for_call(core, core->call("DELETE", key, Operation::remove));
+  if (!removed.ok()) return Error{core->problem(removed, "DELETE of the test object " + key)};
+  if (core->dialect->shows_versioning(Operation::put, written)) return std::string("has versioning");
+  return core->dialect->kept_by_removal(removed);
 }
 
 std::shared_ptr<RemoteCall> removal_of(const RemoteCore& core, const RunObject& object) {
@@ -109,6 +128,11 @@ RunObjects erase_run_objects(const std::shared_ptr<RemoteCore>& core, std::vecto
                              bool dry_run, const ShowCount& show_count) {
   RunObjects done{std::move(objects)};
   RunRemovals removals{.why_kept = why_removals_stay(core, done.objects)};
+  if (done.objects.empty() && !dry_run && !core->dialect->get_removal_settings()) {
+    const auto why = why_test_object_stays(core);
+    if (!why) return {{}, {"bellhop cannot tell whether it keeps deleted payloads: " + why.error()}};
+    removals.why_kept = why.value();
+  }
   for (size_t at = 0; at < done.objects.size() && !dry_run; at += run_requests_max) {
     show_count(at);
     const size_t count = std::min(run_requests_max, done.objects.size() - at);

@@ -12,7 +12,8 @@ namespace bellhop {
 // Only finished objects, unless the service's listing shows others too.
 RunObjects list_run_objects(const std::shared_ptr<RemoteCore>& core, const RunSearch& search);
 // With a problem if the service keeps what it was told to delete. A dry run only asks for that, and cannot
-// see Azure's soft delete.
+// see Azure's soft delete. Without objects, S3 and Azure show it only if a test object is written and
+// deleted, which a dry run leaves out.
 RunObjects erase_run_objects(const std::shared_ptr<RemoteCore>& core, std::vector<RunObject> objects,
                              bool dry_run, const ShowCount& show_count);
 

@@ -3,14 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
+#include <ranges>
 #include <set>
 
 #include "config/load.h"
+#include "daemon/base/epoch.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
+#include "daemon/base/shell_word.h"
+#include "daemon/cli/inspect/erased_ids.h"
 #include "daemon/cli/inspect/field_json.h"
+#include "daemon/cli/inspect/id_list.h"
 #include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/run_lookup.h"
 #include "daemon/cli/inspect/run_messages.h"
@@ -22,30 +26,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr std::array never_erased{
-    "a first payload that was stored before its run began, or for a start that was never confirmed",
-    "payloads that a release before 0.14.0 has stored, and those of other runs that a worker has started",
-    "messages in other queues, such as a caller's reply queue, and bodies that such messages contain",
-    "spools, folders of `--save`, backups, and a bucket's old versions of payloads that were removed earlier",
-    "what the other branches of a run with several hops store later, and a result whose input had the slip "
-    "of "
-    "another step",
-    "a run's answer that bellhop has parked because its caller could not get it, unless its body is in a "
-    "store",
-    "small bodies that remain in the broker's own files after their messages have gone",
-    "the ids and reasons in the stream bellhop.runs, in logs and in traces"};
-constexpr const char* not_erased_without_track =
-    "without `track: true`: the successor of a restarted run, and what a run that is still under way stores "
-    "later";
 constexpr const char* parking_note = "A message that still refers to an erased payload will be parked.";
-
-// One id of the command line.
-struct ErasedId {
-  std::string id;
-  std::vector<std::string> runs = {};  // empty: it is refused
-  bool is_tracked = false;
-  std::string problem = {};
-};
 
 struct ErasedCounts {
   uint64_t payloads = 0, bytes = 0, messages = 0;
@@ -54,48 +35,6 @@ struct ErasedCounts {
                        counted(messages, "failed message"));
   }
 };
-
-Result<std::vector<std::string>> ids_to_erase(const std::vector<std::string>& given, std::istream& in) {
-  std::vector<std::string> ids;
-  std::set<std::string> seen;
-  for (const std::string& word : given) {
-    // Most likely a script's variable that is not set.
-    if (word.empty()) return Error{"an ID is empty"};
-    if (word != "-" && seen.insert(word).second) ids.push_back(word);
-    for (std::string line; word == "-" && std::getline(in, line);) {
-      const std::string id(trimmed(line, " \t\r"));
-      if (!id.empty() && seen.insert(id).second) ids.push_back(id);
-    }
-  }
-  if (ids.empty()) return Error{"standard input has no id, so nothing was erased"};
-  return ids;
-}
-
-ErasedId choose_runs(const std::string& id, const NamedRuns& named, const EraseOptions& options) {
-  auto runs = runs_meant_by(id, named, options.all);
-  if (!runs) return {id, {}, true, runs.error()};
-  for (const std::string& run : runs.value()) {
-    if (run != id && !options.all && named.shared.contains(run))
-      return {id,
-              {},
-              true,
-              fmt::format(
-                  "'{}' is not erased, because other messages share its run {}: add --all to erase them too",
-                  id, run)};
-    const auto found = named.summaries.find(run);
-    if (options.force || found == named.summaries.end()) continue;
-    if (const RunSummary& summary = found->second; summary.is_under_way())
-      return {
-          id,
-          {},
-          true,
-          fmt::format("'{}' is not erased, because run {} is still {} at step '{}': wait for its end, or add "
-                      "--force, and erase it again when it has stopped",
-                      id, run, name_of(summary.state), summary.step)};
-  }
-  const bool is_tracked = !std::ranges::contains(runs.value(), id) || named.summaries.contains(id);
-  return {id, std::move(runs.value()), is_tracked};
-}
 
 std::vector<std::string> runs_of_all(const std::vector<ErasedId>& ids) {
   std::set<std::string> runs;
@@ -111,38 +50,42 @@ VisitOptions visit_options_of(const EraseOptions& options) {
   return visit;
 }
 
+std::vector<std::string> words_of(const std::vector<ErasedId>& ids) {
+  return ids | std::views::transform(&ErasedId::id) | std::ranges::to<std::vector>();
+}
+
 class Erasure {
  public:
   Erasure(const std::shared_ptr<const config::Config>& config, const EraseOptions& options,
-          std::vector<ErasedId> ids, std::ostream& err)
+          const NamedRuns& named, bool has_read_stream, std::vector<ErasedId> ids, std::ostream& err)
       : config_(*config),
         options_(options),
+        named_(named),
+        has_read_stream_(has_read_stream),
         ids_(std::move(ids)),
         runs_(runs_of_all(ids_)),
         payloads_(runs_, options.progress),
-        messages_(config, runs_, visit_options_of(options), err) {
+        messages_(config, runs_, words_of(ids_), visit_options_of(options), err) {
     for (const config::Store& store : config_.stores) payloads_.list(store, true);
   }
 
-  // Changes nothing.
-  ErasedCounts count() {
-    messages_.visit(Visited::stays);
-    return counts_of(runs_);
-  }
+  // Before run(), it has no messages.
+  ErasedCounts counts() const { return counts_of(runs_); }
+  const std::vector<std::string>& problems_of_stores() const { return payloads_.problems(); }
 
   // The payloads go first, so that a message which a worker has just parked for lack of one goes too.
   void run() {
     payloads_.erase(options_.dry_run);
     is_done_ = !options_.dry_run;
-    messages_.visit(is_done_ ? Visited::goes : Visited::stays);
+    messages_.erase(payloads_, options_.dry_run);
+    payloads_.ask_about_deleted(stores_of_runs(), options_.dry_run);
   }
 
+  // After run().
   std::vector<std::string> problems() const {
     std::vector<std::string> all = payloads_.problems();
-    all.insert(all.end(), messages_.problems().begin(), messages_.problems().end());
-    for (const ErasedId& each : ids_) {
-      if (std::string problem = problem_of(each); !problem.empty()) all.push_back(std::move(problem));
-    }
+    all.append_range(messages_.problems());
+    for (const ErasedId& each : ids_) all.append_range(problems_of(each));
     return all;
   }
 
@@ -152,9 +95,11 @@ class Erasure {
       if (has_anything(run))
         out << fmt::format("run {}: {} {}\n", printable(run), counts_of({run}).text(), verb);
     }
-    out << fmt::format("In all, {} {}. {}\nThis does not cover:\n", counts_of(runs_).text(), verb,
-                       parking_note);
-    for (const std::string& each : not_covered()) out << "  - " << each << '\n';
+    const ErasedCounts total = counts();
+    out << fmt::format("In all, {} {}.{}{}\n", total.text(), verb, total.payloads != 0 ? " " : "",
+                       total.payloads != 0 ? parking_note : "");
+    if (const auto exceptions = not_covered(); !exceptions.empty())
+      out << "This does not cover:\n  - " << joined(exceptions, "\n  - ") << '\n';
   }
 
   nlohmann::ordered_json json(const std::vector<std::string>& all_problems) const {
@@ -182,7 +127,7 @@ class Erasure {
       for (const auto& [queue, count] : messages_.of_run(run))
         out["messages"].push_back({{"run", json_text(run)}, {"queue", queue}, {"count", count}});
     }
-    if (const std::string problem = problem_of(each); !problem.empty()) out["problem"] = problem;
+    if (const auto problems = problems_of(each); !problems.empty()) out["problem"] = joined(problems, "; ");
     return out;
   }
 
@@ -200,32 +145,132 @@ class Erasure {
   }
 
   bool has_anything(const std::string& run) const {
-    return !payloads_.of_run(run).empty() || !messages_.of_run(run).empty();
+    return !payloads_.of_run(run).empty() || !messages_.of_run(run).empty() || messages_.has_kept_any_of(run);
   }
 
-  std::string problem_of(const ErasedId& each) const {
-    const auto is_found = [this](const std::string& run) { return has_anything(run); };
-    if (!each.problem.empty() || std::ranges::any_of(each.runs, is_found)) return each.problem;
-    const char* const or_unknown =
-        each.is_tracked ? ""
-        : config_.tracks_runs()
-            ? ". If it is a message id or a correlation id, the stream bellhop.runs does not have it"
-            : ". If it is a message id or a correlation id: those need `track: true`, so give the run's id";
-    return fmt::format(
-        "nothing of '{}' was found. Its payloads may be gone already, may have been too small for a store, "
-        "or may "
-        "be older than 0.14.0{}",
-        each.id, or_unknown);
+  // A run whose history may lack a store may have used any.
+  std::vector<proto::PayloadStore> stores_of_runs() const {
+    std::vector<proto::PayloadStore> stores;
+    for (const std::string& run : runs_) {
+      const RunRecord* const record = record_of_run(run, named_);
+      if (record != nullptr) stores.append_range(record->stores);
+      if (record != nullptr ? record->has_silent_event || record->summary.has_gap : has_anything(run))
+        stores.emplace_back();
+    }
+    return stores;
   }
 
-  std::vector<std::string> not_covered() const {
-    std::vector<std::string> all(never_erased.begin(), never_erased.end());
-    if (!std::ranges::all_of(ids_, &ErasedId::is_tracked)) all.emplace_back(not_erased_without_track);
+  std::vector<std::string> problems_of(const ErasedId& each) const {
+    if (!each.refusal.empty()) return {each.refusal};
+    std::vector<std::string> all = problems_in_histories(each);
+    all.append_range(problems_with_other_jobs(each));
+    if (!all.empty()) return all;
+    if (std::string doubt = doubt_of(each); !doubt.empty()) all.push_back(std::move(doubt));
     return all;
   }
 
+  std::vector<std::string> problems_in_histories(const ErasedId& each) const {
+    std::set<std::string> all;
+    for (const std::string& run : each.runs) {
+      const RunRecord* const record = record_of_run(run, named_);
+      if (record == nullptr) continue;
+      for (const proto::PayloadStore& store : record->stores) {
+        if (const std::string missing = payloads_.missing_store_text(store); !missing.empty())
+          all.insert(fmt::format(
+              "run {} has used {}. Erase the run there too, with a configuration that has all its stores",
+              run, missing));
+      }
+    }
+    for (const std::string& store : stores_with_foreign_keys(each, named_))
+      all.insert(
+          fmt::format("a payload of '{}' may stay in store '{}', because its key is not named after the run: "
+                      "it was stored "
+                      "before the run began, or by a release before 0.14.0. Search the store for its "
+                      "content, or wait for the store's retention",
+                      each.id, store));
+    return {all.begin(), all.end()};
+  }
+
+  // What else has the id, and was not erased.
+  std::vector<std::string> problems_with_other_jobs(const ErasedId& each) const {
+    const std::string& id = each.id;
+    const bool is_run =
+        std::ranges::contains(each.runs, id) && (named_.records.contains(id) || has_anything(id));
+    const OtherMessages& others = messages_.others_with(id);
+    std::vector<std::string> all;
+    for (const std::string& queue : others.queues_without_run)
+      all.push_back(
+          fmt::format("a failed message with the id '{}' stays, because it belongs to no run. `bellhop where "
+                      "--queue {} --id {}` "
+                      "shows its payload, and `bellhop discard` removes the message",
+                      id, shell_word(queue), shell_word(id)));
+    if (!is_run && !others.runs.empty())
+      all.push_back(
+          fmt::format("a failed message has the id '{}', but no start in the stream shows that its run has "
+                      "only that message's data. "
+                      "To erase the whole run, give its id or add --all: {}",
+                      id, joined(others.runs, ", ")));
+    if (!is_run && options_.all && named_.correlation_ids.contains(id) &&
+        stores_outlast_stream(config_, named_, epoch_ms()))
+      all.push_back(fmt::format(
+          "older jobs with the correlation id '{}' may stay, because {}, and a store keeps payloads longer. "
+          "Erase those jobs by their run ids",
+          id, reach_of_stream(named_)));
+    return all;
+  }
+
+  // Empty if what was found, or the history, shows that the id's data is gone.
+  std::string doubt_of(const ErasedId& each) const {
+    const auto has_payload = [this](const std::string& run) { return !payloads_.of_run(run).empty(); };
+    if (std::ranges::any_of(each.runs, has_payload)) return {};
+    const bool is_found =
+        std::ranges::any_of(each.runs, [this](const std::string& run) { return has_anything(run); });
+    if (!is_found && !named_.jobs.contains(each.id)) return unknown_id_problem(each.id);
+    for (const std::string& run : each.runs) {
+      const RunRecord* const record = record_of_run(run, named_);
+      // With --all, the id itself is tried as an untracked run's.
+      if (record == nullptr && run == each.id && each.runs.size() > 1) continue;
+      if (is_found && record != nullptr && record->has_silent_start)
+        return fmt::format(
+            "no payload of '{}' was found, but one may stay: the start of run {} does not name its store, as "
+            "up to release 0.14.0, and before that release keys were not named after their runs",
+            each.id, run);
+      if (const std::string why = is_found ? "" : why_more_may_stay(record); !why.empty())
+        return fmt::format("nothing of '{}' was found, but something may stay, because run {} {}", each.id,
+                           run, why);
+    }
+    return {};
+  }
+
+  std::string why_more_may_stay(const RunRecord* record) const {
+    if (std::string why = why_history_is_unsure(record); !why.empty()) return why;
+    const RunSummary& run = record->summary;
+    if (run.state == RunState::failed || run.state == RunState::moved)
+      return "has left its pipeline for a queue that bellhop does not know";
+    if (run.has_failed() && !run.queue.empty() && !messages_.covers(run.queue))
+      return "has ended in queue '" + run.queue + "', which this configuration does not name";
+    return {};
+  }
+
+  std::string unknown_id_problem(const std::string& id) const {
+    std::string text = fmt::format("nothing of '{}' was found. ", id);
+    if (id.find_first_of(",;") != std::string::npos)
+      text += "If that is a row with several columns, give only the column with the ids. ";
+    text +=
+        "If it is a run's id, its payloads may be gone already, too small for a store, or older than 0.14.0. "
+        "If it is a message id or a correlation id, give the run's id, because ";
+    if (!config_.tracks_runs()) return text + "other ids need `track: true`";
+    return text + (has_read_stream_
+                       ? reach_of_stream(named_) + (named_.first_event_ms ? ", and lacks this id" : "")
+                       : "the stream bellhop.runs was not read");
+  }
+
+  std::vector<std::string> not_covered() const { return exceptions_of(ids_, named_, config_); }
+
   const config::Config& config_;
   const EraseOptions& options_;
+  const NamedRuns& named_;
+  const bool has_read_stream_;
   const std::vector<ErasedId> ids_;
   const std::vector<std::string> runs_;
   RunPayloads payloads_;
@@ -233,12 +278,45 @@ class Erasure {
   bool is_done_ = false;  // so only the payloads that have gone count
 };
 
-// Returns the exit code if nothing is to be erased.
-std::optional<int> ask_before_erasing(Erasure& erasure, std::istream& terminal, std::ostream& err) {
-  const ErasedCounts counts = erasure.count();
-  for (const std::string& problem : erasure.problems()) print_problem(err, problem);
-  if (counts.payloads + counts.messages == 0 || is_interrupted != 0) return 1;
-  err << fmt::format("{}\nErase {} for good? [y/N] ", parking_note, counts.text()) << std::flush;
+// What the queues have before anything is erased.
+struct Survey {
+  uint64_t messages = 0;
+  bool has_added_runs = false;  // whose messages are not counted
+  std::vector<std::string> problems = {};
+};
+
+// With --all, an id also selects the runs of the failed messages that have it, unless it is a tracked run's.
+Survey survey_queues(const std::shared_ptr<const config::Config>& config, const EraseOptions& options,
+                     const NamedRuns& named, std::vector<ErasedId>& ids, std::ostream& err) {
+  const std::vector<std::string> runs = runs_of_all(ids);
+  RunMessages messages(config, runs, words_of(ids), visit_options_of(options), err);
+  messages.count();
+  Survey survey{.problems = messages.problems()};
+  for (const std::string& run : runs) {
+    for (const auto& [queue, count] : messages.of_run(run)) survey.messages += count;
+  }
+  for (ErasedId& each : ids) {
+    if (!each.refusal.empty()) survey.problems.push_back(each.refusal);
+    if (!options.all || !each.refusal.empty() || named.records.contains(each.id)) continue;
+    const std::set<std::string>& others = messages.others_with(each.id).runs;
+    each.runs.append_range(others);
+    survey.has_added_runs |= !others.empty();
+  }
+  return survey;
+}
+
+// Returns the exit code if nothing is to be erased. Where nothing was found there is nothing to ask.
+std::optional<int> ask_before_erasing(const Erasure& erasure, const Survey& survey, std::istream& terminal,
+                                      std::ostream& err) {
+  ErasedCounts counts = erasure.counts();
+  counts.messages = survey.messages;
+  if (counts.payloads + counts.messages == 0 && !survey.has_added_runs && survey.problems.empty()) return {};
+  for (const std::string& problem : erasure.problems_of_stores()) print_problem(err, problem);
+  for (const std::string& problem : survey.problems) print_problem(err, problem);
+  if ((counts.payloads + counts.messages == 0 && !survey.has_added_runs) || is_interrupted != 0) return 1;
+  err << fmt::format("{}\nErase {}{} for good? [y/N] ", parking_note, counts.text(),
+                     survey.has_added_runs ? ", plus the failed messages of runs that the stream lacks," : "")
+      << std::flush;
   std::string answer;
   std::getline(terminal, answer);
   if (answer == "y" || answer == "Y" || answer == "yes") return {};
@@ -255,8 +333,8 @@ int erase_runs(const config::Source& source, const EraseOptions& options, std::i
   config::Loaded loaded = config::load(source);
   if (print_errors(err, loaded.errors)) return 2;
   const auto config = std::make_shared<const config::Config>(std::move(loaded.config));
-  const auto ids = ids_to_erase(options.ids, in);
-  if (!ids) return fail_with(2, err, ids.error());
+  const auto ids = read_ids(options.ids, in);
+  if (!ids) return fail_with(2, err, "nothing was erased, because " + ids.error());
 
   auto named = look_up_runs(*config, options.vhost, ids.value(), WithSummaries::yes, options.progress);
   if (!named && !options.force)
@@ -269,10 +347,13 @@ int erase_runs(const config::Source& source, const EraseOptions& options, std::i
                                             : stored_untracked_runs(*config, known, {}, options.progress))
     known.jobs[run].push_back({run});
   std::vector<ErasedId> chosen;
-  for (const std::string& id : ids.value()) chosen.push_back(choose_runs(id, known, options));
+  for (const std::string& id : ids.value())
+    chosen.push_back(choose_runs(id, known, options.all, options.force));
 
-  Erasure erasure(config, options, std::move(chosen), err);
-  if (const auto code = asks ? ask_before_erasing(erasure, in, err) : std::nullopt) return *code;
+  const Survey survey = asks || options.all ? survey_queues(config, options, known, chosen, err) : Survey{};
+  if (is_interrupted != 0) return fail_with(1, err, "nothing was erased");
+  Erasure erasure(config, options, known, named.ok(), std::move(chosen), err);
+  if (const auto code = asks ? ask_before_erasing(erasure, survey, in, err) : std::nullopt) return *code;
   erasure.run();
   std::vector<std::string> problems = erasure.problems();
   if (!named) problems.push_back("restarted runs were not followed: " + named.error());

@@ -19,8 +19,8 @@ struct EraseOptions {
   std::ostream* progress = nullptr;  // a terminal; may be null
 };
 
-// Returns the exit code: 0 it has found something for each id, and erased all of that; 1 something may stay,
-// or the answer was no; 2 wrong usage or configuration.
+// Returns the exit code: 0 nothing of these ids is left; 1 something may stay, or
+// the answer was no; 2 wrong usage or configuration.
 int erase_runs(const config::Source& source, const EraseOptions& options, std::istream& in, std::ostream& out,
                std::ostream& err);
 

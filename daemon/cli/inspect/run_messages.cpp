@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 
 #include "config/queue_names.h"
@@ -34,26 +35,57 @@ std::set<std::string> queues_of_failed_messages(const config::Config& config) {
   return queues;
 }
 
+// A pipeline need not have a queue of failed messages yet, but it has those of its steps.
+bool has_queue_of_step(BrokerClient& connection, const config::Config& config) {
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    for (const std::string& step : pipeline.steps) {
+      if (const auto counts = await_counts_of_queue(connection, pipeline.queue_of(step));
+          counts && counts.value())
+        return true;
+    }
+  }
+  return false;
+}
+
+std::string prefix_of_key(const std::string& key) {
+  return key_prefix_of(proto::object_name(key));
+}
+
 }  // namespace
 
 RunMessages::RunMessages(std::shared_ptr<const config::Config> config, const std::vector<std::string>& runs,
-                         VisitOptions visit, std::ostream& err)
-    : config_(std::move(config)), visit_(std::move(visit)), err_(err) {
+                         const std::vector<std::string>& ids, VisitOptions visit, std::ostream& err)
+    : config_(std::move(config)),
+      queues_(queues_of_failed_messages(*config_)),
+      visit_(std::move(visit)),
+      err_(err) {
   visit_.count = UINT64_MAX;
   visit_.prints_each = false;
   visit_.needs_queue = true;
   for (const std::string& run : runs) found_[prefixes_[run] = key_prefix_of_run(run)];
+  for (const std::string& id : ids) others_[id];
 }
 
-std::map<std::string, uint64_t> RunMessages::of_run(const std::string& run) const {
+const std::map<std::string, uint64_t>& RunMessages::of_run(const std::string& run) const {
   return found_.at(prefixes_.at(run));
 }
 
 std::string RunMessages::prefix_of(const MessageView& message) const {
   const auto run = prefixes_.find(header_text(message.fields(), proto::slip_id_header));
   if (run != prefixes_.end()) return run->second;
-  std::string prefix = message.claim() ? key_prefix_of(proto::object_name(message.claim()->key)) : "";
+  std::string prefix = message.claim() ? prefix_of_key(message.claim()->key) : "";
   return found_.contains(prefix) ? prefix : "";
+}
+
+void RunMessages::note_other(const MessageView& message, const std::string& queue) {
+  for (const auto property : {proto::message_id, proto::correlation_id}) {
+    const auto found = others_.find(message.header().text(property));
+    if (found == others_.end()) continue;
+    if (const std::string_view run = header_text(message.fields(), proto::slip_id_header); run.empty())
+      found->second.queues_without_run.insert(queue);
+    else
+      found->second.runs.emplace(run);
+  }
 }
 
 // Most of them are missing or empty. A consumer may hold messages that the count leaves out.
@@ -64,57 +96,91 @@ std::vector<std::string> RunMessages::queues_to_read() {
     return {};
   }
   std::vector<std::string> queues;
-  for (const std::string& queue : queues_of_failed_messages(*config_)) {
+  bool has_own_queue = config_->pipelines.empty();
+  for (const std::string& queue : queues_) {
     const auto counts = await_counts_of_queue(*login.connection, queue);
-    if (!counts)
-      problems_.push_back("queue '" + queue + "' was not searched: " + counts.error());
-    else if (counts.value() && counts.value()->messages + counts.value()->consumers != 0)
-      queues.push_back(queue);
+    if (!counts) problems_.push_back("queue '" + queue + "' was not searched: " + counts.error());
+    if (!counts || !counts.value()) continue;
+    has_own_queue |= queue != parked_queue_of("", false);
+    if (counts.value()->messages + counts.value()->consumers != 0) queues.push_back(queue);
   }
+  if (!has_own_queue && problems_.empty() && !has_queue_of_step(*login.connection, *config_))
+    problems_.push_back(fmt::format(
+        "no queue of the pipelines was found in virtual host '{}', so failed messages may stay in another: "
+        "check --vhost and the broker's URL",
+        login.connection->vhost()));
   login.connection->close();
   return queues;
 }
 
-void RunMessages::visit(Visited fate) {
-  problems_.clear();
-  for (auto& [prefix, queues] : found_) queues.clear();
+void RunMessages::visit(const RunPayloads* payloads, Visited fate) {
   if (prefixes_.empty()) return;
   for (const std::string& queue : queues_to_read()) {
-    if (is_interrupted == 0) visit_one(queue, fate);
+    if (is_interrupted == 0) visit_one(queue, payloads, fate);
   }
+  search_.reset();
   if (is_interrupted != 0) problems_.emplace_back("the command was stopped: run it again");
 }
 
-void RunMessages::visit_one(const std::string& queue, Visited fate) {
+bool RunMessages::is_in_no_store(const std::string& key) {
+  if (!search_) search_.emplace(ObjectSearch::open(*config_));
+  if (!*search_) return false;
+  const std::vector<FoundObject> answers = search_->value()->everywhere(key);
+  return std::ranges::any_of(answers, &FoundObject::is_issued) &&
+         std::ranges::all_of(
+             answers, [](const FoundObject& each) { return each.look.kind == ObjectLook::Kind::missing; });
+}
+
+std::string RunMessages::why_payload_stays(const MessageView& message, const RunPayloads& payloads) {
+  if (!message.claim()) return {};
+  const auto& [key, headers] = *message.claim();
+  const proto::PayloadStore store{headers.store, headers.place};
+  if (const std::string missing = payloads.missing_store_text(store); !missing.empty())
+    return fmt::format("payload {} is in {}. Erase the run with a configuration that has this store", key,
+                       missing);
+  if (const std::string prefix = prefix_of_key(key); found_.contains(prefix))
+    return payloads.may_keep(store, prefix) ? fmt::format("payload {} may still be in its store", key) : "";
+  std::vector<std::string> keys = originals_of(message.fields(), key);
+  keys.push_back(key);
+  std::erase_if(keys, [this](const std::string& each) { return is_in_no_store(each); });
+  if (keys.empty()) return {};
+  return fmt::format(
+      "payload {0} stays. Its key is not named after the run, so other messages may refer to it. "
+      "`bellhop where {0}` shows where to delete it",
+      keys.back());
+}
+
+void RunMessages::visit_one(const std::string& queue, const RunPayloads* payloads, Visited fate) {
   const config::RoutingTable routing(config_);
   std::optional<CommandEvents> events;
-  std::vector<std::pair<WantedObject, Buffer>> staying_payloads;  // with their messages' header fields
   VisitOptions options = visit_;
   options.queue = queue;
-  options.takes = [this](const MessageView& message) { return !prefix_of(message).empty(); };
+  options.takes = [&](const MessageView& message) {
+    if (!prefix_of(message).empty()) return true;
+    note_other(message, queue);
+    return false;
+  };
   const auto begin = [&](const VisitedQueue& found) { events.emplace(config_, routing, found.login, queue); };
   const int code = visit_queue(*config_, options, err_, begin, [&](const MessageView& message, uint64_t) {
-    ++found_.at(prefix_of(message))[queue];
-    if (const auto& claim = message.claim();
-        claim && !found_.contains(key_prefix_of(proto::object_name(claim->key))))
-      staying_payloads.emplace_back(*claim, Buffer(message.fields().begin(), message.fields().end()));
-    if (fate == Visited::goes) events->discarded(message);
+    const std::string prefix = prefix_of(message);
+    if (const std::string why = payloads != nullptr ? why_payload_stays(message, *payloads) : "";
+        !why.empty()) {
+      kept_.insert(prefix);
+      const std::string_view run = header_text(message.fields(), proto::slip_id_header);
+      problems_.push_back(fmt::format("a failed message{}{} stays in queue '{}', because {}",
+                                      run.empty() ? "" : " of run ", run, queue, why));
+      return Visited::stays;
+    }
+    ++found_.at(prefix)[queue];
+    if (fate == Visited::stays) return fate;
+    events->discarded(message);
+    // A directory has a record that spares the payload, and only those with a run's prefix are erased.
+    if (const auto& claim = message.claim(); claim && !found_.contains(prefix_of_key(claim->key)))
+      search_->value()->note_left(*claim, message.fields(), queue, FailedStay::Event::discarded);
     return fate;
   });
   if (events) events->finish(err_);
   if (code != 0) problems_.push_back("queue '" + queue + "' was not searched completely");
-  for (const auto& [claim, fields] : staying_payloads)
-    problems_.push_back(
-        fmt::format("payload {0} of run {1} stays, because its key is not named after the run, and other "
-                    "messages may refer "
-                    "to it. `bellhop where {0}` shows where to delete it",
-                    claim.key, header_text(fields, proto::slip_id_header)));
-  if (staying_payloads.empty() || fate == Visited::stays) return;
-  // A directory would otherwise keep them for the messages that are gone.
-  if (const auto search = ObjectSearch::open(*config_)) {
-    for (const auto& [claim, fields] : staying_payloads)
-      search.value()->note_left(claim, fields, queue, FailedStay::Event::discarded);
-  }
 }
 
 }  // namespace bellhop

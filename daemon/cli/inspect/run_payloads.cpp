@@ -30,6 +30,15 @@ RunPayloads::RunPayloads(const std::vector<std::string>& runs, std::ostream* pro
   }
 }
 
+bool RunPayloads::InStore::may_be(const proto::PayloadStore& named) const {
+  if (!named.place.empty() && (is_searched || !place.empty())) return named.place == place;
+  return named.name.empty() || named.name == driver->store.name;
+}
+
+std::span<const RunObject> RunPayloads::InStore::objects_with(const std::string& prefix) const {
+  return std::ranges::equal_range(objects, prefix, {}, &RunObject::prefix);
+}
+
 void RunPayloads::take(InStore& store, RunObjects found) {
   progress_.clear();
   store.objects = std::move(found.objects);
@@ -48,7 +57,10 @@ void RunPayloads::list(const config::Store& store, bool wants_unfinished) {
     });
   };
   InStore& added = stores_.emplace_back(InStore{driver_of(store), {}});
-  take(added, added.driver->find_runs(search_));
+  RunObjects found = added.driver->find_runs(search_);
+  added.place = found.place;
+  added.is_searched = found.problems.empty();
+  take(added, std::move(found));
 }
 
 void RunPayloads::erase(bool dry_run) {
@@ -61,17 +73,40 @@ void RunPayloads::erase(bool dry_run) {
       });
     };
     take(store, store.driver->erase(store.objects, dry_run, show_count));
+    store.has_tried_erasing = !dry_run;
   }
+}
+
+void RunPayloads::ask_about_deleted(const std::vector<proto::PayloadStore>& may_have_had, bool dry_run) {
+  for (InStore& store : stores_) {
+    const auto is_it = [&store](const proto::PayloadStore& named) { return store.may_be(named); };
+    if (store.is_searched && store.objects.empty() && std::ranges::any_of(may_have_had, is_it))
+      take(store, store.driver->erase({}, dry_run, [](uint64_t) {}));
+  }
+}
+
+std::string RunPayloads::missing_store_text(const proto::PayloadStore& store) const {
+  if (std::ranges::any_of(stores_, [&store](const InStore& each) { return each.may_be(store); })) return {};
+  const auto has_name = [&store](const InStore& each) { return each.driver->store.name == store.name; };
+  return fmt::format("store '{}'{}, which this configuration {}", store.name,
+                     store.place.empty() ? "" : " with the id " + store.place,
+                     std::ranges::any_of(stores_, has_name) ? "has in another place" : "lacks");
+}
+
+bool RunPayloads::may_keep(const proto::PayloadStore& store, const std::string& prefix) const {
+  return std::ranges::any_of(stores_, [&](const InStore& each) {
+    return (!each.is_searched && each.may_be(store)) ||
+           (each.has_tried_erasing && !std::ranges::all_of(each.objects_with(prefix), &RunObject::is_erased));
+  });
 }
 
 std::vector<RunPayload> RunPayloads::of_run(const std::string& run) const {
   const std::string prefix = key_prefix_of_run(run);
   std::multimap<std::optional<int64_t>, RunPayload> by_time;
   for (const InStore& store : stores_) {
-    for (auto each = std::ranges::lower_bound(store.objects, prefix, {}, &RunObject::prefix);
-         each != store.objects.end() && each->prefix == prefix; ++each) {
-      if (each->kind != RunObject::Kind::record)
-        by_time.emplace(each->written_at_s, RunPayload{store.driver->store.name, *each});
+    for (const RunObject& object : store.objects_with(prefix)) {
+      if (object.kind != RunObject::Kind::record)
+        by_time.emplace(object.written_at_s, RunPayload{store.driver->store.name, object});
     }
   }
   std::vector<RunPayload> payloads;

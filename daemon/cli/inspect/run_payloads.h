@@ -5,11 +5,13 @@
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <ostream>
+#include <span>
 #include <string>
 #include <vector>
 
 #include "daemon/claims/store_driver.h"
 #include "daemon/cli/inspect/progress_line.h"
+#include "proto/run_event.h"
 
 namespace bellhop {
 
@@ -28,6 +30,15 @@ class RunPayloads {
   // Erases all that was listed. A dry run only asks the stores whether they would keep it.
   void erase(bool dry_run);
 
+  // After erase(). Asks each other store whether it keeps deleted payloads, if `may_have_had` names it. That
+  // list has a store without a name for any store.
+  void ask_about_deleted(const std::vector<proto::PayloadStore>& may_have_had, bool dry_run);
+
+  // Completes "its payload is in ...", if the configuration lacks that store. Otherwise it is empty.
+  std::string missing_store_text(const proto::PayloadStore& store) const;
+  // That store could not be searched, or an object with this key prefix could not be erased.
+  bool may_keep(const proto::PayloadStore& store, const std::string& prefix) const;
+
   // The oldest first. Unfinished uploads are among them, and records are not. Valid until the next change.
   std::vector<RunPayload> of_run(const std::string& run) const;
   // Why there may be more, or why something may stay. Each names its store.
@@ -37,6 +48,12 @@ class RunPayloads {
   struct InStore {
     std::unique_ptr<StoreDriver> driver;
     std::vector<RunObject> objects;  // sorted by prefix
+    std::string place = {};
+    bool is_searched = false, has_tried_erasing = false;
+
+    // Sidecars may have different names for one store, so only one without an id is known by its name.
+    bool may_be(const proto::PayloadStore& named) const;
+    std::span<const RunObject> objects_with(const std::string& prefix) const;
   };
   void take(InStore& store, RunObjects found);
 
