@@ -118,6 +118,7 @@ _bellhop() {
     replay:-n|replay:--limit) kind=value-nothing ;;
     replay:--body) kind=value-files ;;
     replay:--payload) kind=value-nothing ;;
+    replay:--parked) kind=value-nothing ;;
     replay:--header) kind=value-nothing ;;
     replay:--rate) kind=value-nothing ;;
     replay:--vhost) kind=value-nothing ;;
@@ -216,10 +217,10 @@ _bellhop() {
     runs) options='-h --help -c --config --socket --pipeline --since --failed --ended --stuck --follow --expect-failure --expect-success --timeout -n --limit --vhost --json' ;;
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
     fleet) options='-h --help -c --config --socket --management --vhost --exchange --key --routing-key --queue --trust --trust-matching --json' ;;
-    peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --payload --json' ;;
-    where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue --all -n --limit --vhost --force --offset --xxh128 --json' ;;
-    replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --from --to --step -n --limit --body --payload --keep-payload --header --rate --dry-run --force --without-cc --vhost --json' ;;
-    discard) options='-h --help -c --config --socket --reason --group --id --older-than --match --all -n --limit --vhost --force --save --dry-run --yes --json' ;;
+    peek) options='-h --help -c --config --socket --reason --group --id --older-than --match --store-unavailable -n --limit --vhost --force --offset --body --save --summary --payload --json' ;;
+    where) options='-h --help -c --config --socket --reason --group --id --older-than --match --store-unavailable --queue --all -n --limit --vhost --force --offset --xxh128 --json' ;;
+    replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --store-unavailable --from --to --step -n --limit --body --payload --keep-payload --parked --header --rate --dry-run --force --without-cc --vhost --json' ;;
+    discard) options='-h --help -c --config --socket --reason --group --id --older-than --match --store-unavailable --all -n --limit --vhost --force --save --dry-run --yes --json' ;;
     spool) options='-h --help -c --config --socket --vhost --waiting --set-aside --to --save -n --limit --json' ;;
     stores) options='-h --help -c --config --socket --json' ;;
     sweep) options='-h --help -c --config --socket --older-than --payloads --include-failed --dry-run --yes --json' ;;

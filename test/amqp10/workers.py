@@ -144,7 +144,7 @@ class ShellWorker:
 
     ack = functools.partialmethod(_run, "exit 0")
     retry = functools.partialmethod(_run, "exit 75")
-    reject = functools.partialmethod(_run, "exit 1")
+    reject = functools.partialmethod(_run, "exit 65")
 
     def publish(self, text):
         path = self.clients.daemon.folder / "result"

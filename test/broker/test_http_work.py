@@ -158,7 +158,7 @@ def test_a_failure_parks_the_message_as_it_was_and_replay_brings_it_back(door, b
     ("true", {slips.ITINERARY: "{"}, "routing slip cannot be read"),
     ("head -c 2000000 /dev/zero", slips.declared(["one", "two"]), "limits.message_bytes"),
     ("ulimit -t 20; yes", slips.declared(["one", "two"]), "killed for writing more than limits.message_bytes"),
-    ("true", slips.declared(["one", "two"]), "the result is refused"),
+    ("cat", slips.declared(["one", "two"]), "the result is refused"),
 ], ids=["killed", "bad slip", "large result", "endless result", "unknown pipeline"])
 def test_what_would_fail_again_is_parked(door, work, script, headers, says):
     door = door({"limits": {"message_bytes": "1MiB"}})

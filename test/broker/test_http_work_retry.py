@@ -1,5 +1,6 @@
 """`bellhop work` and `bellhop receive` on steps with retries, payload modes and undo."""
 
+import json
 import subprocess
 
 import pytest
@@ -31,9 +32,9 @@ def test_a_failed_command_starts_an_undo_that_commands_serve(http_shop):
     shop = http_shop({"name": "reserve", "undo": True}, "dispatch", retry=["1h"])
     shop.start()
     work(shop, "reserve", "tr a-z A-Z")
-    assert "(exit code 3): its run is being undone" in work(shop, "dispatch", "echo '$(no) truck' >&2; exit 3").stderr
+    assert "(exit code 65): its run is being undone" in work(shop, "dispatch", "echo '$(no) truck' >&2; exit 65").stderr
     done = work(shop, "reserve.undo", 'echo "$(cat) $BELLHOP_FAILED_STEP $BELLHOP_REASON"')
-    assert done.stdout == "ORDER dispatch exit code 3: $(no) truck\n"
+    assert done.stdout == "ORDER dispatch exit code 65: $(no) truck\n"
     done = run_cli("receive", shop.queue("failed"), "--socket", shop.door.address, "--wait", "25s")
     assert (done.returncode, done.stdout, done.stderr) == (0, "ORDER", "")
     shop.assert_all_settled()
@@ -43,9 +44,9 @@ def test_a_failed_command_starts_an_undo_that_commands_serve(http_shop):
 def test_a_failed_command_parks_where_there_is_nothing_to_undo(http_shop, payload):
     shop = http_shop({"name": "reserve", "undo": True, "payload": payload}, "dispatch", retry=["1h"])
     shop.start(pattern(MIB))
-    assert "parked: exit code 3" in work(shop, "reserve", "echo no stock >&2; exit 3").stderr
+    assert "parked: exit code 65" in work(shop, "reserve", "echo no stock >&2; exit 65").stderr
     parked = shop.take("reserve.parked")
-    assert (parked.headers["x-acemq-error"], [key_of(parked)]) == ("exit code 3: no stock", shop.daemon.objects())
+    assert (parked.headers["x-acemq-error"], [key_of(parked)]) == ("exit code 65: no stock", shop.daemon.objects())
     shop.assert_all_settled()
 
 
@@ -89,12 +90,28 @@ def test_work_follows_read_and_none(http_shop):
     assert (last.body, last.headers["content-type"], len(shop.daemon.objects())) == (pattern(MIB), "image/tiff", 1)
 
 
-def test_a_command_that_empties_the_payload_gets_a_warning_that_names_the_key(http_shop):
+@pytest.mark.parametrize("retry, script, options, outcomes", [
+    (["50ms"], "exit 1", [], ["retried", "undone"]), (None, "exit 1", [], ["parked"]),
+    (["50ms"], "exit 1", ["--retry-on", "75"], ["undone"]), (None, "kill -9 $$", ["--retry-on", "75"], ["parked"])])
+def test_an_exception_starts_an_undo_only_after_its_retries(http_shop, retry, script, options, outcomes):
+    shop = http_shop({"name": "reserve", "undo": True}, "dispatch", retry=retry)
+    shop.start()
+    work(shop, "reserve", "cat")
+    done = work(shop, "dispatch", script, "--json", *options, limit=len(outcomes))
+    assert [json.loads(line)["outcome"] for line in done.stdout.splitlines()] == outcomes
+
+
+def test_a_command_that_would_empty_the_payload_parks_it_and_names_the_key(http_shop):
     shop = http_shop("one", "two", "three")
-    shop.start(pattern(200_000))
-    warning = work(shop, "one", "true").stderr
-    assert "printed nothing" in warning and "200000 bytes" in warning and "`payload: read`" in warning
-    assert work(shop, "two", "printf x").stderr == ""
+    for script in "grep -q order", 'echo "bellhop-end: false" >"$BELLHOP_HEADERS_FILE"':
+        shop.start(b"order")
+        assert "`payload: read`" in work(shop, "one", script).stderr
+        parked = shop.take("one.parked")
+        assert parked.body == b"order" and "`payload: read`" in parked.headers["x-acemq-error"]
+    shop.start()
+    assert work(shop, "one", 'echo "bellhop-end: true" >"$BELLHOP_HEADERS_FILE"').stderr == ""
+    shop.start()
+    assert work(shop, "one", "cat").stderr + work(shop, "two", "printf x").stderr == ""
     assert work(shop, "three", "true").stderr == ""  # the last step's output goes nowhere
     shop.start(b"")
     assert work(shop, "one", "true").stderr == ""

@@ -28,13 +28,13 @@ def wait_ready(door, ready):
     wait_until(lambda: count(door.direct, door.queue) == ready, what=f"{ready} messages in the queue")
 
 
-def test_a_program_that_cannot_run_costs_one_attempt_before_the_undo(http_shop):
+def test_a_program_that_cannot_run_uses_its_attempts_and_starts_no_undo(http_shop):
     shop = http_shop({"name": "reserve", "undo": True}, "charge", retry=["50ms"])
     for script, code in ("exec /no/such/tool", 127), ("exec /etc/passwd", 126):
         shop.start()
         shop.settle(shop.receive("reserve"), "next", b"order")
-        assert work(shop.door, shop.queue("charge"), script, "-n", 2)[:2] == (0, ["retried", "undone"])
-        assert f"exit code {code}" in shop.take("reserve.undo").headers["bellhop-reason"]
+        assert work(shop.door, shop.queue("charge"), script, "-n", 2)[:2] == (0, ["retried", "parked"])
+        assert f"exit code {code}" in shop.take("charge.parked").headers["x-acemq-error"]
 
 
 @pytest.mark.parametrize("options, outcome", [([], "parked"), (["--retry-on", "127"], "requeued")])

@@ -123,12 +123,12 @@ def test_a_refusal_ends_all_workers_and_is_printed_once(http_shop):
 @pytest.mark.parametrize("script, options, reason", [
     ("kill -9 $$", [], "signal 9"),
     ("exec sleep 600", ["--timeout", "100ms"], "killed at --timeout 100ms")], ids=["signal", "timeout"])
-def test_a_crash_is_retried_before_the_run_is_undone(http_shop, script, options, reason):
+def test_a_crash_is_retried_and_then_parked_in_place_of_an_undo(http_shop, script, options, reason):
     shop = http_shop({"name": "reserve", "undo": True}, "dispatch", retry=["50ms"])
     shop.start()
     work(shop, "reserve", "cat", "--timeout", "1h")
-    assert outcomes(work(shop, "dispatch", script, "--json", *options, limit=2)) == ["retried", "undone"]
-    assert reason in shop.take("reserve.undo").headers["bellhop-reason"]
+    assert outcomes(work(shop, "dispatch", script, "--json", *options, limit=2)) == ["retried", "parked"]
+    assert reason in shop.take("dispatch.parked").headers["x-acemq-error"]
 
 
 def test_a_timeout_kills_the_process_group_and_parks_without_retry(http_shop):
@@ -141,7 +141,8 @@ def test_a_timeout_kills_the_process_group_and_parks_without_retry(http_shop):
 
 
 @pytest.mark.parametrize("options, expected", [
-    ([], ["parked", "parked", "retried"]),
+    ([], ["retried"] * 3),
+    (["--retry-on", "75"], ["parked", "parked", "retried"]),
     (["--retry-on", "1,255"], ["retried", "retried", "parked"]),
     (["--retry-on", "any"], ["retried"] * 3)])
 def test_retry_on_names_the_exit_codes_that_retry(http_shop, options, expected):
@@ -170,7 +171,7 @@ def test_a_commands_headers_reach_the_next_step_and_an_undo(http_shop, tmp_path,
     work(shop, "charge", writes("payment-id: 4ü2\\n") + "; cat", env={"TMPDIR": str(scratch)})
     assert not list(scratch.iterdir())
     shows = 'printf "%s\\n" "$AMQP_HEADERS" "$AMQP_REPLY_TO" >&2; cat'
-    for step, script in (("pack", shows), ("dispatch", shows + "; exit 1"), ("charge.undo", shows)):
+    for step, script in (("pack", shows), ("dispatch", shows + "; exit 65"), ("charge.undo", shows)):
         lines = work(shop, step, script).stderr.splitlines()
         assert (json.loads(lines[0])["payment-id"], json.loads(lines[0])["tenant"]) == ("4ü2", "acme")
         assert step == "charge.undo" or lines[1] == "caller"

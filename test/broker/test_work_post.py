@@ -82,13 +82,21 @@ def test_422_is_undone_and_500_uses_an_attempt(http_shop, retry, after_500):
                                              (hang, "--timeout")], ids=["404", "closed", "hangs"])
 def test_a_message_that_alone_keeps_failing_uses_its_attempts_and_starts_no_undo(http_shop, failure, reason):
     shop = http_shop({"name": "reserve", "undo": True}, "charge", retry=["50ms"])
-    for body in b"bad", b"good", b"good":
+
+    def order(body):
         shop.start()
         shop.settle(shop.receive("reserve"), "next", body)
+
+    order(b"bad")
     service = WebService(lambda request: answer(204) if request.body == b"good" else
                          failure(request) if callable(failure) else failure)
-    outcomes, _ = post(shop.door, shop.queue("charge"), service, 4, *["--timeout", "500ms"] * callable(failure))
-    assert sorted(outcomes) == ["done", "done", "parked", "retried"]
+    with service.listening(), Posting(shop.door, shop.queue("charge"), service.url, "--concurrency", 2,
+                                      *["--timeout", "500ms"] * callable(failure)) as work:
+        wait_until(lambda: "parked" in work.outcomes_so_far() or order(b"good"), what="the park", pause_s=0.2)
+        assert [each for each in work.outcomes_so_far() if each != "done"] == ["retried", "parked"]
+        wait_until(lambda: count(shop.direct, shop.queue("charge")) == 0, what="the sound orders")
+        work.process.terminate()
+        work.outcomes()
     assert reason in shop.take("charge.parked").headers["x-acemq-error"]
     shop.assert_all_settled()
 
@@ -210,15 +218,22 @@ def test_https_to_a_port_without_tls_says_what_to_write(door):
                 work.wait_error("write http:// in --post")
 
 
-def test_after_max_failures_junk_waits_for_the_next_sound_job(door):
-    door, service = door(), WebService(lambda request: answer(204 if request.body == b"sound" else 422))
-    for number in range(4):
-        door.direct.publish("", door.queue, b"%d" % number)
-    with service.listening(), Posting(door, door.queue, service.url, "--max-failures", 2, "-n", 5) as work:
-        wait_until(lambda: b"3" in [each.body for each in service.requests], what="the last junk")
-        assert work.outcomes_so_far() == ["parked"] * 2
-        door.direct.publish("", door.queue, b"sound")
-        assert sorted(work.outcomes()) == ["done"] + ["parked"] * 4
+def test_after_max_failures_junk_is_parked_and_the_sound_job_runs(http_shop):
+    shop = http_shop({"name": "reserve", "undo": True}, "charge")
+    for body in b"1", b"2", b"sound":
+        shop.start()
+        shop.settle(shop.receive("reserve"), "next", body)
+    service = WebService(lambda request: answer(204 if request.body == b"sound" else 422))
+    assert post(shop.door, shop.queue("charge"), service, 3, "--max-failures", 1)[0] == ["undone", "parked", "done"]
+    assert [each.body for each in service.requests] == [b"1"] + [b"2"] * 4 + [b"sound"]
+
+
+def test_a_short_value_of_the_query_is_masked_only_with_its_name(door):
+    door, service = door(), WebService(answer(422, b"payment 2021 at lang=en"))
+    door.direct.publish("", door.queue, b"x")
+    with service.listening(), Posting(door, door.queue, service.url + "?v=1&lang=en", "-n", 1) as work:
+        assert work.outcomes() == ["parked"]
+    assert door.direct.get_wait(door.queue + ".parked").headers["x-acemq-error"] == "status 422: payment 2021 at ***"
 
 
 URL = "http://127.0.0.1:1/"

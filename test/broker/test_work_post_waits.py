@@ -114,12 +114,32 @@ def test_a_request_in_the_backlog_of_a_listener_that_closes_is_repeated(http_sho
 
 
 @pytest.mark.parametrize("step, http", [({"timeout": "3s"}, {}), ({}, {"lease_max": "4s"})], ids=["timeout", "lease"])
-def test_a_wait_longer_than_a_limit_costs_no_attempt_but_a_hanging_request_does(http_shop, step, http):
+def test_a_wait_longer_than_a_limit_costs_no_attempt(http_shop, step, http):
     shop = http_shop(UNDONE, {"name": "charge", **step}, **http)
-    # The first lease ends in a repeated request, and the second in a pause.
-    service = WebService(answer(503), hang, answer(503, b"", "Retry-After: 30"), hang)
-    with service.listening(), Posting(shop.door, order(shop, "4s"), service.url, "-n", 3) as work:
-        assert work.outcomes() == ["requeued", "requeued", "parked"]
+    service = WebService(answer(503), hang, answer(204))
+    with service.listening(), Posting(shop.door, order(shop, "4s"), service.url) as work:
+        wait_until(lambda: "done" in work.outcomes_so_far(), what="the message's success")
+        assert set(work.outcomes_so_far()) == {"requeued", "done"}
+
+
+def test_a_job_that_outlasts_its_timeout_is_parked_before_its_delivery_limit(door, name):
+    queue, service = name("jobs"), WebService(hang)
+    door = door({"queues": [{"match": queue, "timeout": "2s"}]})
+    door.direct.declare(queue, durable=True, arguments={"x-queue-type": "quorum", "x-delivery-limit": 20})
+    door.direct.publish("", queue, b"x")
+    for _ in range(10):
+        door.direct.send("basic.reject", delivery_tag=door.direct.get_wait(queue, no_ack=False).delivery_tag,
+                         requeue=True)
+    with service.listening(), Posting(door, queue, service.url, "-n", 1) as work:
+        assert work.outcomes() == ["parked"]
+
+
+def test_status_names_a_lone_message_that_keeps_failing(door):
+    door, service = door(), WebService(b"")
+    door.direct.publish("", door.queue, b"x", message_id="poison-7")
+    with service.listening(), Posting(door, door.queue, service.url, env=short_waits(long_wait=1)):
+        wait_until(lambda: "message poison-7 failed last" in str(Admin(door.daemon.admin_socket).status()["problems"]),
+                   what="the message's id in the status", pause_s=0.2)
 
 
 @pytest.mark.parametrize("retry", [{}, {"retry": ["50ms"]}], ids=["plain", "retry"])

@@ -13,6 +13,7 @@
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/read_fully.h"
+#include "daemon/pipeline/caller.h"
 #include "proto/http_message.h"
 #include "proto/table.h"
 #include "proto/text.h"
@@ -82,12 +83,17 @@ class MergedHeaders {
     return {};
   }
 
+  Buffer header_fields() const {
+    Buffer table;
+    for (const auto& [name, field] : fields_) put(table, field);
+    return table;
+  }
+
   std::vector<std::string> lines() const {
     std::vector<std::string> out;
     out.reserve(properties_.size() + 1);
     for (const auto& [name, line] : properties_) out.push_back(line);
-    Buffer table;
-    for (const auto& [name, field] : fields_) put(table, field);
+    const Buffer table = header_fields();
     if (!table.empty()) out.push_back("Amqp-Headers: " + proto::json_of_header_fields(table));
     return out;
   }
@@ -159,6 +165,11 @@ Result<std::vector<std::string>> merged_result_headers(const std::vector<std::st
     if (!added) return Error{"the answer's header " + each.name + ": " + added.error()};
   }
   return merged.lines();
+}
+
+bool result_ends_run(const std::vector<std::string>& lines) {
+  MergedHeaders merged;
+  return merged.add_defaults(lines) && asks_to_end(merged.header_fields());
 }
 
 }  // namespace bellhop

@@ -41,4 +41,7 @@ class HeadersFile {
 Result<std::vector<std::string>> merged_result_headers(const std::vector<std::string>& defaults,
                                                        const std::vector<proto::HttpHeader>& own);
 
+// Whether such headers of a result finish the run without its remaining steps.
+bool result_ends_run(const std::vector<std::string>& lines);
+
 }  // namespace bellhop

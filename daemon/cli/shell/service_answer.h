@@ -38,7 +38,7 @@ struct ServiceAnswer {
   bool is_result() const;
 };
 
-// `fail`: 422. `retry`: 500. `put_back`: no connection. `crash`: unclear. The reason of a failure has the
+// `fail`: 422. `error`: 500. `put_back`: no connection. `crash`: unclear. The reason of a failure has the
 // start of the body after its first colon.
 WorkVerdict judge_answer(const ServiceAnswer& answer);
 // Of a verdict that is not `give_up`. `status`: the answer's, or 0.

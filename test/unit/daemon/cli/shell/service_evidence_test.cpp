@@ -34,7 +34,8 @@ class ModelSite {
  public:
   ModelSite(uint32_t seed, size_t concurrency, size_t failures_max = 0)
       : random(seed),
-        evidence_(concurrency, failures_max, seed),
+        failures_max_(failures_max),
+        evidence_(concurrency, seed),
         workers_(concurrency + ServiceEvidence::spare_workers) {}
 
   void add(int count, uint64_t apart_ms = 0) {
@@ -72,13 +73,12 @@ class ModelSite {
     Worker& worker = workers_[index];
     if (worker.reply) return worker.reply_ms <= now_ms && end_request(index);
     if (worker.job) return evidence_.begin_request(index, now_ms) && begin_request(worker);
-    if (!worker.is_receiving)
-      return worker.is_receiving =
-                 evidence_.begin_receive(index, now_ms) != ServiceEvidence::Receive::not_yet;
+    if (!worker.is_receiving) return worker.is_receiving = evidence_.begin_receive(index, now_ms);
     const auto ready =
         std::ranges::find_if(queue_, [this](const ModelJob& each) { return each.ready_ms <= now_ms; });
     if (ready == queue_.end()) return false;
     worker = {false, *ready, {}, 0};
+    evidence_.arrive(index, std::to_string(ready->id));
     queue_.erase(ready);
     if (evidence_.begin_request(index, now_ms)) begin_request(worker);
     return true;
@@ -99,14 +99,12 @@ class ModelSite {
     const ModelReply reply = *std::exchange(worker.reply, std::nullopt);
     if (reply.kills_for_ms != 0) kill(reply.kills_for_ms);
     const ModelJob job = *worker.job;
-    const Ruling ruling = evidence_.judge(index,
-                                          {.outcome = reply.outcome,
-                                           .took_ms = reply.took_ms,
-                                           .is_last_attempt = job.attempt == attempts_max,
-                                           .has_record = job.attempt > 1,
-                                           .failures_in_row = failures_in_row_},
-                                          now_ms);
+    const bool is_doubted =
+        reply.outcome == Outcome::refusal && failures_max_ != 0 && failures_in_row_ >= failures_max_;
+    const Ruling ruling =
+        evidence_.judge(index, is_doubted ? Outcome::doubted_refusal : reply.outcome, 0, now_ms);
     if (ruling == Ruling::repeat) return true;
+    if (ruling == Ruling::charge) evidence_.release(index, std::to_string(job.id));
     worker = {};
     failures_in_row_ = reply.outcome == Outcome::success ? 0 : failures_in_row_ + 1;
     (ruling == Ruling::charge            ? charged
@@ -140,6 +138,7 @@ class ModelSite {
     return now_ms + wait_ms;
   }
 
+  size_t failures_max_;
   ServiceEvidence evidence_;
   std::vector<Worker> workers_;
   std::list<ModelJob> queue_;
@@ -166,14 +165,12 @@ int attempts_of_seed(uint32_t seed) {
   return seed / 2 % 2 == 0 ? 1 : 3;
 }
 
-// Worker 0 fails with a message, and worker 1 has the next one. Returns the time.
-uint64_t begin_with_suspect(ServiceEvidence& evidence) {
-  for (size_t worker = 0; worker < 2; ++worker) {
-    REQUIRE(evidence.begin_receive(worker, 0) == ServiceEvidence::Receive::regular);
-    REQUIRE(evidence.begin_request(worker, 0));
-  }
-  REQUIRE(evidence.judge(0, {.outcome = Outcome::unclear, .is_last_attempt = false}, 0) == Ruling::repeat);
-  return 10'000;
+// 500 jobs of 50 ms, of whose requests 30 % get that outcome.
+void shed_load(ModelSite& site, Outcome outcome) {
+  site.service = [&site, outcome](int) {
+    return site.random() % 10 < 3 ? ModelReply{outcome, 1} : ModelReply{Outcome::success, 50};
+  };
+  site.add(500);
 }
 
 }  // namespace
@@ -188,8 +185,8 @@ TEST_CASE("an hour of unclear answers charges nothing, and all goes on afterward
     };
     site.add(100);
     site.run_until(hour_ms);
-    CHECK(site.served.size() < 2500);  // two requests in each round of 2.5 s to 5 s
-    site.run_until(hour_ms + 15'000);
+    CHECK(site.served.size() < 500);
+    site.run_until(hour_ms + 320'000);
     CHECK(site.charged.empty());
     CHECK(site.done.size() == 100);
     CHECK(site.running_max == concurrency_of_seed(seed));
@@ -203,7 +200,7 @@ TEST_CASE("only the message that kills its service is charged", "[evidence]") {
     site.while_dead = seed / 4 % 2 == 0 ? Outcome::no_connection : Outcome::unclear;
     site.service = [&site](int id) {
       return id == 3 ? ModelReply{Outcome::unclear, 500, 100 + site.random() % 2000}
-                     : ModelReply{Outcome::success, 1000};
+                     : ModelReply{Outcome::success, id % 5 == 0 ? 8000U : 50U};
     };
     site.add(24);
     site.add(20, 30'000);
@@ -215,36 +212,72 @@ TEST_CASE("only the message that kills its service is charged", "[evidence]") {
 
 TEST_CASE("a message that always fails uses its attempts, also when no other is left", "[evidence]") {
   for_evidence_seeds(20, [](uint32_t seed) {
-    ModelSite site(seed, 1);
+    ModelSite site(seed, concurrency_of_seed(seed));
     site.attempts_max = 3;
     site.service = [](int id) { return ModelReply{id == 0 ? Outcome::unclear : Outcome::success, 10}; };
-    site.add(6);
-    site.run_until(10'000);
+    site.add(30);
+    site.run_until(30'000);
     CHECK(site.charged == std::vector{0, 0, 0});
-    CHECK(site.done == std::vector{1, 2, 3, 4, 5});
-    CHECK(std::ranges::count(site.served, 0) == 6);
+    CHECK(site.done.size() == 29);
+    CHECK(std::ranges::count(site.served, 0) == (concurrency_of_seed(seed) == 1 ? 9 : 7));
   });
 }
 
-TEST_CASE("a lone message that always fails is never charged", "[evidence]") {
+TEST_CASE("one unclear answer idles no worker beside a long job", "[evidence]") {
   ModelSite site(1, 8);
-  site.service = [](int) { return ModelReply{Outcome::unclear, 10}; };
-  site.add(1);
-  site.run_until(600'000);
-  CHECK(site.charged.empty());
-  CHECK(site.served.size() > 100);
+  site.service = [&site](int id) {
+    if (id == 20 && std::ranges::count(site.served, id) == 1) return ModelReply{Outcome::unclear};
+    return ModelReply{Outcome::success, id == 0 ? 15'000U : 50U};
+  };
+  site.add(201);
+  site.run_until(2000);
+  CHECK(site.done.size() == 200);
 }
 
-TEST_CASE("a service that sheds 30 % of its load has nothing charged, and stays busy", "[evidence]") {
+TEST_CASE("more bad messages than spare workers hold up no sound one for long", "[evidence]") {
   for_evidence_seeds(4, [](uint32_t seed) {
-    ModelSite site(seed, concurrency_of_seed(seed));
-    site.attempts_max = attempts_of_seed(seed);
-    site.service = [&site](int) {
-      return ModelReply{site.random() % 10 < 3 ? Outcome::busy : Outcome::success, 200};
-    };
-    site.add(500);
-    site.run_until(500 * 1000 / concurrency_of_seed(seed));
+    ModelSite site(seed, 8);
+    site.service = [](int id) { return ModelReply{id % 10 == 0 ? Outcome::unclear : Outcome::success, 50}; };
+    site.add(300);
+    site.run_until(5000);
+    CHECK(site.done.size() == 270);
+  });
+}
+
+TEST_CASE("a lone message that always fails is posted six times, then every five minutes", "[evidence]") {
+  for_evidence_seeds(4, [](uint32_t seed) {
+    ModelSite site(seed, 8);
+    site.service = [](int id) { return ModelReply{id == 0 ? Outcome::unclear : Outcome::success, 10}; };
+    site.add(1);
+    site.run_until(130'000);
+    CHECK(site.served.size() == 6);
+    site.run_until(130'000 + hour_ms);
+    CHECK(site.served.size() >= 6 + 12);
+    CHECK(site.served.size() <= 6 + 15);
     CHECK(site.charged.empty());
+    site.add(1);
+    site.run_until(site.now_ms + 11'000);
+    CHECK(site.charged == std::vector{0});
+  });
+}
+
+TEST_CASE("a gateway that answers 30 % with 502 has at most 3 of 500 charged", "[evidence]") {
+  for_evidence_seeds(6, [](uint32_t seed) {
+    ModelSite site(seed, 8);
+    shed_load(site, Outcome::unclear);
+    site.run_until(hour_ms);
+    CHECK(site.done.size() + site.charged.size() == 500);
+    CHECK(site.charged.size() <= 3);
+  });
+}
+
+TEST_CASE("a service that sheds 30 % with 429 or 503 has nothing charged, and stays busy", "[evidence]") {
+  for_evidence_seeds(6, [](uint32_t seed) {
+    ModelSite site(seed, 8);
+    shed_load(site, Outcome::busy);
+    site.run_until(11'000);
+    CHECK(site.done.size() >= 490);
+    site.run_until(30'000);
     CHECK(site.done.size() == 500);
   });
 }
@@ -255,13 +288,13 @@ TEST_CASE("a message that alone keeps getting 503 is charged in the end", "[evid
   site.add(200, 1000);
   site.run_until(210'000);
   CHECK(site.charged == std::vector{0});
-  CHECK(std::ranges::count(site.served, 0) >= 20);
+  CHECK(std::ranges::count(site.served, 0) == 12);
 }
 
 TEST_CASE("a short outage keeps the order of a single worker", "[evidence]") {
   for_evidence_seeds(20, [](uint32_t seed) {
     ModelSite site(seed, 1);
-    const uint64_t back_ms = 100 + site.random() % 15'000;
+    const uint64_t back_ms = 100 + site.random() % 3950;
     site.service = [&site, back_ms](int) {
       return site.now_ms >= 50 && site.now_ms < back_ms ? ModelReply{Outcome::unclear}
                                                         : ModelReply{Outcome::success, 10};
@@ -273,55 +306,27 @@ TEST_CASE("a short outage keeps the order of a single worker", "[evidence]") {
   });
 }
 
-TEST_CASE("after too many failures in a row, a refusal is believed only after a success", "[evidence]") {
-  for_evidence_seeds(10, [](uint32_t seed) {
-    for (const int sound_id : {8, -1}) {
-      ModelSite site(seed, 1, 5);
-      site.service = [sound_id](int id) {
-        return ModelReply{id == sound_id ? Outcome::success : Outcome::refusal, 10};
-      };
-      site.add(9);
-      site.run_until(120'000);
-      CHECK(site.done.size() == (sound_id < 0 ? 0U : 1U));
-      CHECK(site.refused.size() == (sound_id < 0 ? 5U : 8U));
-      CHECK(site.charged.empty());
-    }
+TEST_CASE("after too many failures in a row, 422 starts no undo and blocks no sound job", "[evidence]") {
+  for_evidence_seeds(4, [](uint32_t seed) {
+    ModelSite site(seed, 8, 5);
+    const int junk = seed % 2 == 0 ? 40 : 100;
+    site.service = [junk](int id) { return ModelReply{id < junk ? Outcome::refusal : Outcome::success, 10}; };
+    site.add(junk + 5);
+    site.run_until(15'000);
+    CHECK(site.refused.size() == 5);
+    CHECK_FALSE(site.charged.empty());
+    site.run_until(junk == 40 ? 25'000 : 65'000);
+    CHECK(site.done.size() == 5);
   });
 }
 
-TEST_CASE("the answer to a request from before a failure makes no strike", "[evidence]") {
-  ServiceEvidence evidence(2, 0, 1);
-  const uint64_t now_ms = begin_with_suspect(evidence);
-  CHECK_FALSE(evidence.begin_request(0, now_ms));  // it is repeated alone
-  REQUIRE(evidence.judge(1, {Outcome::success}, now_ms) == Ruling::believe);
-  REQUIRE(evidence.begin_request(0, now_ms));
-  CHECK(evidence.judge(0, {.outcome = Outcome::unclear, .is_last_attempt = false}, now_ms) == Ruling::repeat);
-}
-
-TEST_CASE("a record is no strike while a message without one fails too", "[evidence]") {
-  ServiceEvidence evidence(2, 0, 1);
-  const uint64_t now_ms = begin_with_suspect(evidence);
-  CHECK(evidence.judge(1, {.outcome = Outcome::unclear, .is_last_attempt = false, .has_record = true},
-                       now_ms) == Ruling::repeat);
-}
-
-TEST_CASE("failures that take half of the timeout are a charge, unless the service is busy", "[evidence]") {
-  for (const Outcome outcome : {Outcome::unclear, Outcome::busy, Outcome::no_connection}) {
-    ServiceEvidence evidence(1, 0, 1);
-    evidence.begin_receive(0, 0);
-    int requests = 0;
-    for (Ruling ruling = Ruling::repeat; ruling == Ruling::repeat && requests < 20; ++requests) {
-      const auto now_ms = static_cast<uint64_t>(requests) * 10'000;
-      REQUIRE(evidence.begin_request(0, now_ms));
-      ruling = evidence.judge(0, {.outcome = outcome, .took_ms = 200, .timeout_ms = 1000}, now_ms);
-    }
-    CHECK(requests == (outcome == Outcome::unclear ? 3 : 20));
-  }
-}
-
-TEST_CASE("a witness is fetched by a spare worker only beyond the concurrency", "[evidence]") {
-  ServiceEvidence evidence(2, 0, 1);
-  const uint64_t now_ms = begin_with_suspect(evidence);
-  CHECK(evidence.begin_receive(2, now_ms) == ServiceEvidence::Receive::spare);
-  CHECK(evidence.begin_receive(3, now_ms) == ServiceEvidence::Receive::not_yet);
+TEST_CASE("the success of a request from before a message's first failure makes no strike", "[evidence]") {
+  ModelSite site(1, 2);
+  site.service = [](int id) {
+    return id == 0 ? ModelReply{Outcome::success, 3000} : ModelReply{Outcome::unclear, 10};
+  };
+  site.add(2);
+  site.run_until(hour_ms);
+  CHECK(site.done == std::vector{0});
+  CHECK(site.charged.empty());
 }
