@@ -1,5 +1,5 @@
-// What the short stories share (ending/story.h, prefetch.h and twins.h): one sidecar, whose pipeline `p`
-// begins with the step `one`, which advances by ack.
+// What the short stories share (ending/story.h, prefetch.h, refused_parks.h and twins.h): one sidecar, whose
+// pipeline `p` begins with the step `one`, which advances by ack.
 #pragma once
 
 #include "config/plan_header.h"
@@ -41,13 +41,14 @@ class OneStepStory {
     std::string traits;
     for (const std::string_view name : trait_names) traits += std::string(name) + "; ";
     clock.note(traits + "the step has advance: ack" + step_keys);
-    config::Loaded loaded = config::load_text(
-        "broker: { url: 'amqp://localhost', heartbeat: 0s }\n"
-        "stores: { bucket: { type: memory } }\n"
-        "claim_check: { store: bucket }\n"
-        "pipelines: { p: { declare: true, steps: [{ name: one, advance: ack" +
-            step_keys + " }" + later_steps + "] } }",
-        "test");
+    config::Loaded loaded =
+        config::load_text("broker: { url: 'amqp://localhost', heartbeat: 0s" + broker_keys +
+                              " }\n"
+                              "stores: { bucket: { type: memory } }\n"
+                              "claim_check: { store: bucket }\n"
+                              "pipelines: { p: { declare: true, steps: [{ name: one, advance: ack" +
+                              step_keys + " }" + later_steps + "] } }",
+                          "test");
     CAPTURE(loaded.errors);
     REQUIRE(loaded.errors.empty());
     file_ = std::make_shared<const config::Config>(std::move(loaded.config));
@@ -72,6 +73,7 @@ class OneStepStory {
     }
   }
 
+  std::string broker_keys;  // for start(); they begin with a comma
   Broker broker{clock};
   const std::shared_ptr<Store> store = std::make_shared<Store>(clock);
   std::optional<Sidecar> sidecar;

@@ -5,6 +5,7 @@
 
 #include "test/unit/daemon/proxy/stories/ending/story.h"
 #include "test/unit/daemon/proxy/stories/prefetch.h"
+#include "test/unit/daemon/proxy/stories/refused_parks.h"
 #include "test/unit/daemon/proxy/stories/standby/story.h"
 #include "test/unit/daemon/proxy/stories/twins.h"
 #include "test/unit/daemon/spool/stories/story.h"
@@ -27,6 +28,7 @@ inline constexpr std::array ranges{
     Range{forwarding_range_first_seed, 10, play_forwarding_story},
     Range{ending_range_first_seed, 20, play_ending_story},
     Range{cancel_range_first_seed, 1, play_ending_story},
+    Range{refused_parks_range_first_seed, 4, play_refused_parks_story},
     Range{twins_range_first_seed, 2, play_twins_story},
     Range{prefetch_range_first_seed, 2, play_prefetch_story},
     Range{guests_range_first_seed, 6, play_standby_story},
