@@ -405,6 +405,16 @@ def test_a_search_beside_a_consumer_says_what_it_may_miss(letters, site, kind, s
         assert words in queue.run(*command.split(), code=1).stderr
 
 
+def test_discard_by_id_succeeds_beside_a_consumer_if_it_finds_the_message(letters, site):
+    queue = letters("classic")
+    queue.put(ids(6))
+    site.direct.call("basic.qos", prefetch_count=1)
+    site.direct.call("basic.consume", queue=queue.dead)
+    site.wait_count(queue.dead, 5)
+    assert queue.json("discard", "--id", "m4", "--yes")["discarded"] == 1
+    assert queue.json("discard", "--id", "m4", "--yes", code=1)["discarded"] == 0
+
+
 @contextlib.contextmanager
 def slow_replay(queue):
     queue.put(ids(1000))

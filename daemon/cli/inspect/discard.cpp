@@ -24,6 +24,7 @@ class Discarding {
     if (visit_.count == 0) visit_.count = UINT64_MAX;
     visit_.prints_each = false;
     visit_.needs_queue = true;
+    if (names_message()) visit_.is_incomplete = &is_incomplete_;
   }
 
   // Changes nothing. A later run() takes only the messages that were counted here.
@@ -44,7 +45,7 @@ class Discarding {
     return code;
   }
   uint64_t selected() const { return visit_.count; }
-  bool is_incomplete() const { return was_count_incomplete_ || is_incomplete_; }
+  bool is_incomplete() const { return !names_message() && (was_count_incomplete_ || is_incomplete_); }
 
   int run(Archive* archive) {
     const config::RoutingTable routing(config_);
@@ -104,6 +105,9 @@ class Discarding {
   }
 
  private:
+  // Then it is enough to find the message, whatever the queue's consumers hold.
+  bool names_message() const { return visit_.selector.options().id.has_value(); }
+
   const std::shared_ptr<const config::Config> config_;
   const DiscardOptions& options_;
   VisitOptions visit_;
