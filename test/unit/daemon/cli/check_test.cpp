@@ -143,6 +143,8 @@ broker cost   up to 4 connections with one client connection, 2 more for each fu
 admin         unix socket '/nowhere/admin.sock', mode 0600, for all commands
               this file is read again at `bellhop reload` or SIGHUP
 log           info, text
+notes         the listener on port 5673 has `anonymous: true`, so any local process gets bellhop's login at the broker, with any password or none
+                unless only your service runs on this host or in this pod, replace that key with `users`
 warnings      )" +
           result.file +
           R"(:29:5: routes[3]: route 'late' never matches, because the first match wins: move it above 'audit', or remove it unless it is used by name
