@@ -63,6 +63,7 @@ class BodyStream : SessionPart {
 
   std::optional<size_t> client_unread_bytes_max();
   uint64_t bytes_to_lend(uint64_t size_bytes);
+  void hand_to_door(const Delivery& delivery);
   void write(Piece piece);
   void end();
   void break_off(const std::string& reason);

@@ -19,6 +19,7 @@
 #pragma once
 
 #include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/publish/held_results.h"
 #include "daemon/proxy/publish/publish_frames.h"
 #include "daemon/proxy/publish/publish_pump.h"
 
@@ -28,13 +29,25 @@ class ClientFrames : SessionPart {
  public:
   ClientFrames(const SessionPart& session, BrokerWriter& to_broker, Closing& closing,
                PublishFrames& publishes, PublishPump& pump)
-      : SessionPart(session), to_broker_(to_broker), closing_(closing), publishes_(publishes), pump_(pump) {}
+      : SessionPart(session),
+        to_broker_(to_broker),
+        closing_(closing),
+        publishes_(publishes),
+        pump_(pump),
+        held_(session) {}
 
   // A frame for a channel (not 0) of an open connection. Returns why it has to wait; it is then to be given
   // again.
   WaitReason on_frame(const proto::Frame& frame);
+  // Once a turn: goes on with the results that had to wait.
+  void pump() {
+    if (!held_.empty()) pump_held();
+  }
 
  private:
+  WaitReason on_lease_frame(Channel& channel, const proto::Frame& frame);
+  WaitReason offer(Channel& channel, const proto::Frame& frame);
+  void pump_held();
   WaitReason on_channel_frame(Channel& channel, const proto::Frame& frame);
   bool is_refused_by_drain(uint32_t method) const;
   WaitReason on_publish_frame(Channel& channel, const proto::Frame& frame);
@@ -43,6 +56,7 @@ class ClientFrames : SessionPart {
   Closing& closing_;
   PublishFrames& publishes_;
   PublishPump& pump_;
+  HeldResults held_;
 };
 
 }  // namespace bellhop

@@ -29,7 +29,7 @@ class UploadJobs : SessionPart {
   // A client that is gone gets more places, so that the acks at the end of its socket are read.
   bool has_place() const {
     return !slots_.is_full() || slots_.finishing() < (state_.client_gone ? 128U : 1U) ||
-           state_.outlives_broker;
+           state_.outlives_broker || state_.serves_queue();
   }
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
   // collected in memory. False: there is no memory for it, and nothing was done. `spool_room`: see

@@ -82,13 +82,18 @@ void BrokerExchanges::learn(const std::string& pipeline, const std::string& why_
   std::erase(asked_, pipeline);
   known_.push_back(pipeline);
   std::erase(missing_, pipeline);
-  if (why_missing.empty()) return;
-  missing_.push_back(pipeline);
-  tell_trouble("pipeline without an exchange", pipeline,
-               why_missing +
-                   ": bellhop sends messages to the pipeline's queues "
-                   "by the default exchange; with declare: true bellhop declares the exchange and the queues",
-               state_.who({{"pipeline", pipeline}}), spdlog::level::info);
+  if (!why_missing.empty()) {
+    missing_.push_back(pipeline);
+    tell_trouble(
+        "pipeline without an exchange", pipeline,
+        why_missing +
+            ": bellhop sends messages to the pipeline's queues "
+            "by the default exchange; with declare: true bellhop declares the exchange and the queues",
+        state_.who({{"pipeline", pipeline}}), spdlog::level::info);
+  }
+  if (const auto waiting = awaiting_pipeline_.extract(pipeline)) {
+    for (const auto& each : waiting.mapped()) each();
+  }
 }
 
 void BrokerExchanges::forget(const std::string& pipeline) {

@@ -36,7 +36,12 @@ class BrokerExchanges {
   // Whether it is known if the pipeline has its exchange; asks if it is not. A hop that is posted after a
   // question is sent after its answer.
   bool know(const std::string& pipeline);
-  // The same for each that is configured. ask_all() also asks.
+  // For a hop that takes another connection. `then` is called when know() has its answer.
+  // Precondition: know() has just returned false.
+  void when_known(const std::string& pipeline, std::function<void()> then) {
+    awaiting_pipeline_[pipeline].push_back(std::move(then));
+  }
+  // The same as know(), for each that is configured. ask_all() also asks.
   bool ask_all();
   bool know_all() const { return all_known_of_ == state_.snapshot->generation || look_at_all(); }
   // The names of those known to have no exchange.
@@ -65,6 +70,7 @@ class BrokerExchanges {
   std::vector<std::string> asked_, known_, missing_;  // pipelines
   // Of the configuration that is in use; said once for it.
   mutable uint64_t all_known_of_ = 0;
+  std::map<std::string, std::vector<std::function<void()>>> awaiting_pipeline_;
   std::map<std::string, Keeps> keeps_;
   std::map<std::string, std::vector<std::function<void(Keeps)>>>
       awaited_;  // by exchange: one question for all

@@ -19,7 +19,7 @@ constexpr const char* second_broke_protocol = "the broker broke the protocol";
 void SecondConnection::post(PrivateChannel::Item item, bool is_last_copy) {
   if (host_.now_ms() < paused_until_ms_) return first_->post(std::move(item));
   has_last_copy_ = has_last_copy_ || is_last_copy;
-  if (is_open()) return send(std::move(item));
+  if (is_open() && !is_alone_) return send(std::move(item));
   waiting_.push_back(std::move(item));
   if (step_ == Step::closing) drop();
   if (step_ == Step::closed) connect();
@@ -31,6 +31,16 @@ void SecondConnection::send(PrivateChannel::Item item) {
   const auto blocked = is_blocked_ ? std::exchange(item.blocked, {}) : nullptr;
   channel_->post(std::move(item));
   if (blocked) blocked();
+}
+
+// Precondition: it is open, and nothing is under way.
+void SecondConnection::send_waiting() {
+  is_alone_ = suspects_ != 0 && !waiting_.empty();
+  suspects_ = is_alone_ ? suspects_ - 1 : 0;
+  std::list<PrivateChannel::Item> next;
+  next.splice(next.end(), waiting_, waiting_.begin(),
+              is_alone_ ? std::next(waiting_.begin()) : waiting_.end());
+  for (PrivateChannel::Item& item : next) send(std::move(item));
 }
 
 void SecondConnection::renew_channel() {
@@ -49,6 +59,7 @@ void SecondConnection::advance(bool session_ends) {
   if (step_ == Step::closed) return;
   const uint64_t now_ms = host_.now_ms();
   const bool is_due = now_ms >= due_ms_;
+  if (is_open() && is_alone_ && channel_->is_idle()) send_waiting();
   if (is_open() && channel_->is_idle()) has_last_copy_ = false;
   if (step_ == Step::closing) {
     if (is_due) return drop();
@@ -96,7 +107,7 @@ void SecondConnection::on_open() {
   channel_.emplace(channel_id(), *to_broker_);
   log_debug("second connection opened", state_.who());
   if (const auto secret = std::exchange(new_secret_, {})) renew_secret(*secret);
-  for (PrivateChannel::Item& item : std::exchange(waiting_, {})) send(std::move(item));
+  send_waiting();
 }
 
 // --- the broker's frames ---
@@ -146,6 +157,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
 void SecondConnection::on_lost(const std::string& reason) {
   if (is_late()) return give_up(reason);
   const bool was_open = is_open();
+  if (was_open && state_.serves_queue()) return find_cause_of_loss(reason);
   drop();
   // A user's channel limit would end the client's connection too, and no question is worth that.
   waiting_.remove_if([was_open, &reason](const PrivateChannel::Item& item) {
@@ -155,6 +167,22 @@ void SecondConnection::on_lost(const std::string& reason) {
   if (waiting_.empty()) return;
   if (!was_open || host_.now_ms() < reopens_from_ms_) return give_up(reason);
   reopens_from_ms_ = host_.now_ms() + pause_ms;
+  reconnect(reason);
+}
+
+// Rule 6.
+void SecondConnection::find_cause_of_loss(const std::string& reason) {
+  std::list<PrivateChannel::Item> cause;
+  if (is_alone_) cause = channel_->take_items();
+  const size_t unsent = waiting_.size();
+  drop();
+  suspects_ += waiting_.size() - unsent;
+  if (!waiting_.empty()) reconnect(reason);
+  for (const PrivateChannel::Item& item : cause)
+    item.done({PrivateChannel::Outcome::Kind::nacked, 0, reason});
+}
+
+void SecondConnection::reconnect(const std::string& reason) {
   tell_trouble("second connection lost", subject_of_reason(reason),
                "the connection for retries and parks was lost, bellhop sends its unconfirmed messages again",
                state_.who({{"messages", waiting_.size()}, {"reason", reason}}));
@@ -171,14 +199,14 @@ void SecondConnection::abandon() {
 
 // What was not confirmed waits again.
 void SecondConnection::drop() {
-  if (channel_) waiting_ = channel_->take_items();
+  if (channel_) waiting_.splice(waiting_.begin(), channel_->take_items());
   if (waiting_.empty()) has_last_copy_ = false;
   channel_.reset();
   login_.reset();
   new_secret_.reset();
   to_broker_ = nullptr;
   if (is_blocked_) state_.meter.second_blocked = false;
-  is_blocked_ = has_published_ = false;
+  is_blocked_ = has_published_ = is_alone_ = false;
   step_ = Step::closed;
   io_.disconnect();
 }
@@ -201,6 +229,7 @@ void SecondConnection::give_up(const std::string& reason) {
 void SecondConnection::use_first() {
   drop();
   has_last_copy_ = false;
+  suspects_ = 0;
   paused_until_ms_ = host_.now_ms() + pause_ms;
   for (PrivateChannel::Item& item : std::exchange(waiting_, {})) first_->post(std::move(item));
 }

@@ -13,6 +13,9 @@
 // 5. It cannot be opened if the client logged in with a SASL mechanism in which the broker sends a challenge,
 //    if the broker refuses the login or is at a connection limit, or if a reload has removed the broker URL
 //    or the user of the client's connection.
+// 6. A queue's session also sends the results of its leases here, and one of those may be what ends the
+//    connection. So in place of 2, it sends the unconfirmed messages again one at a time, and nacks the one
+//    with which the connection is lost again.
 //
 // A session that has lost its first connection has another of these for its late publishes. That one forgets
 // its messages when it is lost, and its owner decides when to connect.
@@ -97,6 +100,9 @@ class SecondConnection {
   void on_connection_method(Bytes payload);
   void on_open();
   void send(PrivateChannel::Item item);
+  void send_waiting();
+  void find_cause_of_loss(const std::string& reason);
+  void reconnect(const std::string& reason);
   void drop();
   void give_up(const std::string& reason);
   void use_first();
@@ -116,6 +122,8 @@ class SecondConnection {
   uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
   bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false, has_published_ = false;
   bool was_login_refused_ = false;
+  size_t suspects_ = 0;    // rule 6: so many at the front of `waiting_` go alone
+  bool is_alone_ = false;  // one of them is under way
 };
 
 }  // namespace bellhop

@@ -212,6 +212,7 @@ void Upstream::on_connection_frame(const Frame& frame) {
     if (!handshake_->awaits_open_ok() || !hold_open_ok(frame)) on_opening_frame(frame);
   } else if (number == method::connection_blocked || number == method::connection_unblocked) {
     session_.meter.blocked = session_.is_blocked = number == method::connection_blocked;
+    if (session_.serves_queue()) session_.local->report_blocked(session_.is_blocked);
     on_blocked(frame.raw);
     // An HTTP receive is not to wait for a park that the alarm holds up.
     if (session_.is_blocked && session_.client.gets_reports && session_.private_channel_id != 0 &&

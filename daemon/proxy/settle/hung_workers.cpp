@@ -46,7 +46,9 @@ void HungWorkers::pump() {
 void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& before) {
   const uint64_t now_ms = host_.now_ms();
   // The worker's answer may be waiting for a store or the broker, and then the clock starts anew.
-  const bool is_held_up = state_.is_blocked || memory_.over_budget() ||
+  const bool awaits_transfer =
+      state_.serves_queue() ? state_.local->is_transfer_pending(channel.id) : memory_.over_budget();
+  const bool is_held_up = state_.is_blocked || awaits_transfer ||
                           (!channel.publishes.empty() && channel.in.stage == PublishAssembly::Stage::idle);
   std::shared_ptr<const config::QueuePlan> timed_out;
   bool has_consumer = false;
