@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "daemon/http_api/peer.h"
+#include "daemon/http_api/preferences.h"
 #include "daemon/metrics/http_meter.h"
 #include "proto/bytes.h"
 #include "proto/http_message.h"
@@ -68,7 +69,7 @@ class Call {
 
   // The first header of that name, in any case; empty: there is none.
   std::string_view header(std::string_view name) const;
-  bool prefers_consumer() const { return header("Prefer") == "consumer"; }
+  bool prefers_consumer() const { return has_preference(headers, "consumer"); }
 
   // --- the answer ---
   void work(std::unique_ptr<CallWork> work) { work_ = std::move(work); }

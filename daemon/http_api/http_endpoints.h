@@ -38,8 +38,8 @@ class HttpEndpoints {
   void receive(Call& call, const Target& target, const std::string& queue);
   void note_stall(Call& call, const Target& target, const std::string& queue);
   void about_lease(Call& call, const Target& target);
-  // Tells the lease's message whether its consumer is kept. Returns that message if so.
-  const HeldMessage* keep_consumer(const Call& call, const std::string& id);
+  // Tells the lease's message whether its channel is kept. Returns that message if a consumer is too.
+  const HeldMessage* keep_channel(const Call& call, const std::string& id);
 
   const CurrentSnapshot& current_;
   HttpMeter& meter_;

@@ -30,8 +30,8 @@ std::vector<std::string> broker_cost_lines(const config::Config& config) {
   if (!own.empty()) lines.push_back(fmt::format("  {} are bellhop's own: {}", own.size(), joined(own, ", ")));
   if (config.http.enabled)
     lines.emplace_back(
-        "  beyond that, HTTP counts as one client connection, and as another for each receive, lease and "
-        "large publish");
+        "  beyond that, HTTP counts as one client connection, and as another for each queue that it receives "
+        "from and each large publish");
   const Topology topology = topology_of(config);
   lines.push_back(fmt::format(
       "up to {} queues for the steps and queues that this file names, and 1 for each other queue that parks",

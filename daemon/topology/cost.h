@@ -2,7 +2,7 @@
 //
 // In each virtual host, a sidecar opens these connections:
 // 1. Each AMQP client connection has one. It has a second one while bellhop publishes on its behalf, except
-//    with AMQP 1.0. HTTP clients share one, but each receive, lease and large publish takes another.
+//    with AMQP 1.0. HTTP publishes count as one client, and so do each large one and each queue's receives.
 // 2. One tests the login and declares queues, if the configuration has the broker's credentials. It stays
 //    open if bellhop declares pipelines.
 // 3. One records the events of runs if a pipeline has `track: true`, until a minute after the last event.

@@ -7,7 +7,8 @@ import pytest
 
 from support import rabbitmq
 from support.bellhop import binary
-from support.http import Wire, request, waiting
+from support.drains import SHORT_DRAIN
+from support.http import Wire, request
 from support.proxy import Proxy
 from support.publishing import count
 from support.rabbitmq import wait_until
@@ -73,23 +74,44 @@ def test_the_limit_of_connections_is_a_503_that_work_outlasts(own_rabbit, door, 
             worker.kill()
 
 
-def test_work_polls_where_its_consumers_have_no_room(own_rabbit, door, name):
-    user = name("user")
+def limited_door(own_rabbit, door, user, limit, most):
     own_rabbit.add_user(user, "secret")
     own_rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, '
-                    '#{<<"max-connections">> => 4}, <<"test">>).')
-    door = door({"broker": {"username": user, "password": "secret"}})
-    with subprocess.Popen([binary(), "work", door.queue, "--socket", door.address, "--concurrency", "12", "--", "cat"],
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE) as worker:
+                    f'#{{<<"{limit}">> => {most}}}, <<"test">>).')
+    return door({"broker": {"username": user, "password": "secret"}, **SHORT_DRAIN})
+
+
+@pytest.mark.parametrize("workers", [12, 40], ids=["within channel_max", "beyond it"])
+def test_many_workers_fit_into_few_connections(own_rabbit, door, name, workers):
+    own_rabbit.eval("application:set_env(rabbit, channel_max, 24).")
+    door = limited_door(own_rabbit, door, name("user"), "max-connections", 3)
+    command = [binary(), "work", door.queue, "--socket", door.address, "--concurrency", str(workers), "--", "cat"]
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as worker:
         try:
-            assert b"connection limit" in worker.stderr.readline()
-            wait_until(lambda: waiting(door) == 12, what="each worker's receive")
-            wait_until(lambda: door.direct.call("queue.declare", queue=door.queue, passive=True).consumer_count == 0,
-                       what="the end of the consumers that had room")
+            wait_until(lambda: door.direct.call("queue.declare", queue=door.queue, passive=True).consumer_count
+                       == workers, what="each worker's consumer")
             door.direct.publish("", door.queue, b"job\n")
             assert worker.stdout.readline() == b"job\n"
         finally:
             worker.terminate()
+
+
+def test_a_limit_of_channels_ends_other_leases_only_once(own_rabbit, door, name):
+    door = limited_door(own_rabbit, door, name("user"), "max-channels", 4)
+    for _ in range(10):
+        door.direct.publish("", door.queue, b"job")
+
+    def receive_until_refused():
+        leases = []
+        while (answer := door.post(f"/v1/queues/{door.queue}/receive?wait=20s")).status == 200:
+            leases.append(answer.headers["bellhop-lease"])
+        assert answer.status == 503 and "number of channels" in answer.problem
+        return leases
+
+    receive_until_refused()
+    door.daemon.wait_log("limit of channels is reached")
+    leases = wait_until(receive_until_refused, what="leases within the limit")
+    assert {door.post(f"/v1/leases/{each}/ack").status for each in leases} == {204}
 
 
 def test_a_503_says_why_the_broker_cannot_be_reached(door):

@@ -151,9 +151,9 @@ def test_a_reload_moves_idle_consumers_to_the_new_broker_connection(door, rabbit
             wait_consumers(door, door.queue, 2)
             heard = {pair: pair.carried["down"] for pair in old.pairs}
             door.daemon.reconfigure(broker={"url": new.url, "username": "guest", "password": "guest"})
-            wait_until(lambda: sum(pair.carried["down"] >= heard[pair] + CANCEL_OK_BYTES for pair in heard) >= 2,
+            wait_until(lambda: any(pair.carried["down"] >= heard[pair] + 2 * CANCEL_OK_BYTES for pair in heard),
                        what="the broker's answers to both cancels")
-            wait_until(lambda: new.accepted >= 2 and http.waiting(door) == 2, what="new connections")
+            wait_until(lambda: new.accepted >= 1 and http.waiting(door) == 2, what="new connections")
             wait_consumers(door, door.queue, 2)
             before = new.carried("down")
             door.direct.publish("", door.queue, b"x" * 20_000 + b"\n")

@@ -1,5 +1,5 @@
 /* A disk that can be held up: loaded into the daemon by a test (LD_PRELOAD). While the file that BELLHOP_TEST_GATE names exists ("BYTES CALL"),
-   the call, fsync or pread, waits on a regular file of at least as many bytes. "BYTES CALL MILLISECONDS": it takes so much longer. */
+   the call, fsync, pread or writev, waits on a regular file of at least as many bytes. "BYTES CALL MILLISECONDS": it takes so much longer. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -65,6 +65,13 @@ long syscall(long number, ...) {
     pass(submitted[event->data], "fsync");
   }
   return result;
+}
+
+ssize_t writev(int fd, const struct iovec* parts, int count) {
+  static ssize_t (*real)(int, const struct iovec*, int);
+  if (real == NULL) real = (ssize_t(*)(int, const struct iovec*, int))dlsym(RTLD_NEXT, "writev");
+  pass(fd, "writev");
+  return real(fd, parts, count);
 }
 
 ssize_t pread(int fd, void* into, size_t count, off_t offset) {

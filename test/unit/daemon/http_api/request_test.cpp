@@ -2,6 +2,7 @@
 
 #include "daemon/http_api/access_headers.h"
 #include "daemon/http_api/framing.h"
+#include "daemon/http_api/preferences.h"
 #include "daemon/http_api/target.h"
 #include "test/support/catch.h"
 
@@ -56,4 +57,14 @@ TEST_CASE("a Host is this machine's own, or another site's", "[http]") {
     INFO(other);
     CHECK_FALSE(is_own_host(other, "bellhop.prod.local"));
   }
+}
+
+TEST_CASE("a preference counts in any list, case and header", "[http]") {
+  using Headers = std::vector<proto::HttpHeader>;
+  for (const char* const value : {"consumer", "Consumer", "wait=5, consumer", "consumer;a=b,wait=5",
+                                  ",\tconsumer =\"\"", "a=\"\\\"\",consumer"})
+    CHECK(has_preference(Headers{{"Prefer", "x"}, {"prefer", value}}, "consumer"));
+  for (const char* const value :
+       {"", "consumers", "a=consumer", "a; consumer", "a=\"b, consumer,\"", "a=\"\\\",consumer", "\"\\"})
+    CHECK_FALSE(has_preference(Headers{{"Prefer", value}, {"Other", "consumer"}}, "consumer"));
 }
