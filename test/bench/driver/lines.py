@@ -33,7 +33,7 @@ from .neighbour import n1
 from .network_mounts import d1
 from .packing import c5
 from .pipelines import q1, q2
-from .receiving import w1, w3
+from .receiving import w1, w3, w4
 from .refused_messages import s7, s8
 from .report import line, number, ratio_line, verdict
 from .runs import q3
@@ -362,7 +362,7 @@ LINES = {"A1": a1, "A2": a2, "A3": a3, "D1": d1, "C7": c7, "C8": c8, "C9": c9, "
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5, "O1": o1,
          "C11": c11, "L1": l1, "memory": memory, "single": single, "S4": s4, "S5": s5, "W1": w1, "W2": w2,
-         "W3": w3, "X1": x1,
+         "W3": w3, "W4": w4, "X1": x1,
          "G1": g1, "H1": h1, "I": lambda bench: instructions(bench, SLIP)}
-ON_RABBITMQ_4 = {"A1", "A2", "A3", "E1", "G1", "I", "N1", "W1", "W3"}
+ON_RABBITMQ_4 = {"A1", "A2", "A3", "E1", "G1", "I", "N1", "W1", "W3", "W4"}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

@@ -138,8 +138,8 @@ BLOCKS = {
                              ("`work -- COMMAND`", "work -- COMMAND"), ("plain HTTP receives", "receives"),
                              ("HTTP receives with `Prefer: consumer`", "Prefer: consumer")))),
     "work-delay": (
-        "`work` has two costs that the amqplib program does not have. Each of its workers needs a broker connection of "
-        "its own, and each message passes through one more process. With the same two "
+        "`work` has two costs that the amqplib program does not have. Each of its workers is a separate consumer at "
+        "the broker, and each message passes through one more process. With the same two "
         "costs, amqplib reaches {W1: loopback, the floor / amqplib} of its usual rate in the first row's test. In an "
         "idle queue, a message reaches the web service in {W1 ours: loopback, delay when idle} ms, against "
         "{W1 theirs: loopback, delay when idle} ms with amqplib."),

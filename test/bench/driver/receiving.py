@@ -1,4 +1,5 @@
-"""W1: `work --post` against an amqplib consumer. W3: the other ways to receive, each against its amqplib program."""
+"""W1: `work --post` against an amqplib consumer. W3: the other ways to receive, each against its amqplib program.
+W4: plain HTTP receives against an amqplib consumer."""
 
 import contextlib
 import json
@@ -125,6 +126,18 @@ class Site:
             self.publish(False, early + count, SIZES["1 KiB"], apart_ms=130)
         return float(median(self.ask_service()["delays"][early:]))
 
+    def receive_delay_ms(self, ours: bool, count: int) -> float:
+        """As idle_delay_ms(), for a program that takes the messages itself."""
+        early = 6
+        self.fill(ours, 0, SIZES["1 KiB"])
+        command = self.peer("receive" if ours else "consume", socket=self.socket, count=early + count, delays=True)
+        with subprocess.Popen(command, stdout=subprocess.PIPE) as worker:
+            try:
+                self.publish(False, early + count, SIZES["1 KiB"], apart_ms=130)
+                return float(median(json.loads(worker.communicate(timeout=60)[0])[early:]))
+            finally:
+                worker.kill()
+
     def command_rate(self, ours: bool, count: int, size: int) -> float:
         self.fill(ours, count, size)
         command = self.work(QUEUE, "--", *COMMAND) if ours else self.peer("command", command=COMMAND)
@@ -164,6 +177,13 @@ def compare_backlogs(bench: Bench, site: Site, setting: str, place: str) -> None
         report.ratio_line("W1", setting, f"{place}, {ours} / {theirs}", rates[ours], rates[theirs], "/s", target)
 
 
+def compare_delays(bench: Bench, identity: str, setting: str, what: str, trial: Callable[..., float]) -> None:
+    report.recorded[what] = both_sides(bench, trial, bench.scaled(11), warm_up=False)
+    ours, theirs = map(median, report.recorded[what])
+    report.line(identity, setting, what, f"{ours:.1f} against {theirs:.1f} ms",
+                report.verdict(ours <= theirs + 5, "<= amqplib's + 5 ms"))
+
+
 def w1(bench: Bench) -> None:
     if not bench.bellhop_binary:
         return
@@ -177,11 +197,7 @@ def w1(bench: Bench) -> None:
             with processes.scope():
                 site = Site(bench, port)
                 compare_backlogs(bench, site, setting, place)
-                what = f"{place}, delay when idle"
-                report.recorded[what] = both_sides(bench, site.idle_delay_ms, bench.scaled(11), warm_up=False)
-                ours, theirs = map(median, report.recorded[what])
-                report.line("W1", setting, what, f"{ours:.1f} against {theirs:.1f} ms",
-                            report.verdict(ours <= theirs + 5, "<= amqplib's + 5 ms"))
+                compare_delays(bench, "W1", setting, f"{place}, delay when idle", site.idle_delay_ms)
 
 
 def w3(bench: Bench) -> None:
@@ -200,3 +216,14 @@ def w3(bench: Bench) -> None:
                 sides = both_sides(bench, trial, messages(bench, small_count if is_small else 64), size,
                                    warm_up=is_small)
                 report.ratio_line("W3", f"unix, {WORKERS} at once, quorum", f"{way}, {title} / amqplib", *sides, "/s")
+
+
+def w4(bench: Bench) -> None:
+    if not bench.bellhop_binary:
+        return
+    setting = f"unix, {WORKERS} at once, quorum"
+    with processes.scope():
+        site = Site(bench, bench.broker.port)
+        sides = both_sides(bench, site.receive_rate, messages(bench, 3000), SIZES["1 KiB"])
+        report.ratio_line("W4", setting, "plain receives / amqplib", *sides, "/s", 0.16)
+        compare_delays(bench, "W4", setting, "plain receives, delay when idle", site.receive_delay_ms)

@@ -1,4 +1,4 @@
-// The programs of W1 and W3 other than bellhop: workers.js MODE JSON, where JSON has the mode's arguments.
+// The programs of W1, W3 and W4 other than bellhop: workers.js MODE JSON, where JSON has the mode's arguments.
 const { spawn } = require('node:child_process');
 const http = require('node:http');
 const net = require('node:net');
@@ -26,10 +26,11 @@ function post(options, body, answered) {
 }
 
 // Prints when each of `count` messages came. The program ends a little later, when it has acknowledged them.
-function stopwatch(count) {
+// With `delays`, it prints how long after its publish each came.
+function stopwatch({ count, delays }) {
   const ends = [];
   const end = () => process.stdout.write(JSON.stringify(ends), () => process.exit());
-  return () => ends.push(nowMs()) === count && setTimeout(end, 500);
+  return (body) => ends.push(nowMs() - (delays ? parseFloat(body) : 0)) === count && setTimeout(end, 500);
 }
 
 const modes = {
@@ -64,15 +65,15 @@ const modes = {
     spawn(program, words, { stdio: ['pipe', 'inherit', 'inherit'] }).on('close', ack).stdin.end(body);
   }),
   consume(given) {
-    const done = stopwatch(given.count);
+    const done = stopwatch(given);
     return consume(given, (body, ack) => {
       ack();
-      done();
+      done(body);
     });
   },
   // With `prefers`, an ack may bring the next message.
-  receive({ socket, queue, workers, count, prefers }) {
-    const done = stopwatch(count);
+  receive({ socket, queue, workers, count, prefers, delays }) {
+    const done = stopwatch({ count, delays });
     const headers = prefers ? { Prefer: 'consumer' } : {};
     // The lease of the answer's message, if it has one.
     const ask = (path) => new Promise((resolve) => post({ socketPath: socket, path, headers }, '', (answer) => {
@@ -84,7 +85,7 @@ const modes = {
     Array.from({ length: workers }, async () => {
       for (let message = {}; ;) {
         message = await ask(message.lease ? `/v1/leases/${message.lease}/ack` : `/v1/queues/${queue}/receive?wait=1m`);
-        if (message.lease) done();
+        if (message.lease) done(message.body);
       }
     });
   },
