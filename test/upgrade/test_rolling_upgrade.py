@@ -1,6 +1,8 @@
 """Three sidecars go from the last release to today's program one at a time, while they share a store and queues."""
 
 import functools
+import json
+import subprocess
 
 from support.backlog import wait_for
 from support.claims import body_of
@@ -118,3 +120,23 @@ def test_claims_retries_runs_and_a_spool_outlast_a_rolling_upgrade(site, rabbit,
             host.daemon.sigterm()
             assert host.daemon.wait() == 0
     assert [site.count(line.queue(step)) for step in STEPS] == [0] * len(STEPS)
+
+
+def test_both_releases_read_the_same_history(site, bellhop):
+    """But the last release's events name no stores, so they do not prove to `erase` that nothing is left."""
+    line = Tracked(site, bellhop, "pick", "ship")
+    line.start(body_of(2_000_000))
+    run = line.hop("pick", body_of(2_000_001))
+    line.hop("ship")
+    history = line.history(run, 3)
+    read = subprocess.check_output([last_program(), "runs", run, "--json", "--config", line.daemon.config_path])
+    assert (path_of(json.loads(read)), json.loads(read)["state"]) == (path_of(history), "finished")
+    assert [line.cli("erase", run, "--yes").returncode for _ in range(2)] == [0, 0]
+
+    stores = {"claims": {"type": "filesystem", "path": str(line.daemon.store_path)}}
+    old = site.channel(bellhop({**line.config, "stores": stores}, program=last_program()).socket)
+    line.start(body_of(2_000_000))
+    run = line.hop("pick", channel=old)
+    line.hop("ship")
+    line.history(run, 3)
+    assert [line.cli("erase", run, "--yes").returncode for _ in range(2)] == [0, 1]
