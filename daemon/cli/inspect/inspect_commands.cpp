@@ -122,16 +122,16 @@ constexpr const char* erase_footer =
     "erase asks before it removes anything. Without a terminal, you must give --yes. If it is killed,\n"
     "run it again.\n"
     "\n"
-    "An ID is a run's id. If the pipeline has `track: true`, it may also be a message id or a\n"
-    "correlation id. erase then treats a restarted run and its successor as one, and refuses a run that\n"
-    "is still under way.\n"
+    "An ID is a run's id. If the pipeline has `track: true`, it may also be the message id or the\n"
+    "correlation id with which the run started. erase then treats a restarted run and its successor as\n"
+    "one, and refuses a run that is still under way. With --all, it may be an id of any hop or failed\n"
+    "message, and the whole run is erased. A list on standard input must be UTF-8, with one column.\n"
     "\n"
-    "erase does not cover a first payload that was stored before its run began, payloads of releases\n"
-    "before 0.14.0, spools, saved folders, or the ids and reasons in the stream bellhop.runs.\n"
+    "erase keeps a failed message whose payload stays. It does not cover other queues, spools, saved\n"
+    "folders, backups, or the ids and reasons in the stream bellhop.runs.\n"
     "\n"
-    "Exit codes: 0 something was found for each ID, and all of it was erased, 1 an ID was refused or\n"
-    "nothing of it was found, a store or a queue could not be searched, or a bucket has versioning or\n"
-    "soft delete, 2 wrong usage or configuration.";
+    "Exit codes: 0 nothing of these IDs is left, 1 something may stay, and erase says why, 2 wrong usage\n"
+    "or configuration.";
 
 constexpr const char* runs_footer =
     "Pipelines with `track: true` record their runs in the stream bellhop.runs, which this command\n"
