@@ -52,6 +52,8 @@ def test_a_run_shows_each_step_with_its_wait_work_and_size(tracked, site):
         batch = reader.deliver()
         assert batch.properties["content_type"] == "application/x-ndjson"
         written += [event for event in map(json.loads, batch.body.splitlines()) if event["run"] == run]
+    place = (line.daemon.store_path / ".bellhop-store").read_text().strip()
+    assert written[1].pop("stores") == [{"name": "claims", "place": place}]
     assert written[1] == {"v": 1, "run": run, "outcome": "hop", "time_ms": events[1]["time_ms"], "service": "shop",
                           "pipeline": line.name, "step": "pick", "position": 0, "attempt": 1, "next": "check",
                           "work_ms": events[1]["work_ms"], "size": 200_000, "message_id": "m1"}
