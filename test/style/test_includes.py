@@ -80,7 +80,7 @@ MAY_INCLUDE = {
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy/context"],
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
-                        "daemon/pipeline", "daemon/proxy/context", "daemon/proxy/channel"],
+                        "daemon/pipeline", "daemon/claims", "daemon/proxy/context", "daemon/proxy/channel"],
     "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs", "daemon/topology",
                      "daemon/problems"],
     "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy/context",

@@ -45,7 +45,7 @@ struct SessionState {
   ClientFacts client;                // it never changes, except in tests
   std::shared_ptr<LocalLink> local;  // null unless client.gets_reports
   // The session carries the receives and leases of many HTTP clients. None of them may wait for another.
-  bool serves_queue() const { return local != nullptr && local->serves_queue(); }
+  bool serves_queue() const { return client.gets_reports && local->serves_queue(); }
   std::shared_ptr<const InputInbox> inbox;    // the relay's; it stands for the session in the index
   StandbyLink standby;                        // unused without a spool
   mutable ByTag<PublishResult> nack_reasons;  // by confirm tag; only if client.gets_nack_reasons
