@@ -275,9 +275,10 @@ def test_many_who_wait_are_served_in_turn(door, wires):
         waiting.append(wire := wires(door))
         wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait={2**64 - 1}ms"))
         wait_until(lambda: waiters(door) == number, what="one more who waits")
-    for number in range(50):
+    answers = []
+    for number, wire in enumerate(waiting):  # one by one, because the broker keeps no order between channels
         door.direct.publish("", door.queue, b"%d" % number)
-    answers = [wire.answer() for wire in waiting]
+        answers.append(wire.answer())
     assert [int(answer.body) for answer in answers] == list(range(50))
     for wire, answer in zip(waiting, answers):
         assert wire.ask("POST", f"/v1/leases/{answer.headers['bellhop-lease']}/ack").status == 204

@@ -139,7 +139,7 @@ def test_a_job_whose_result_is_always_refused_holds_up_only_one_thread(fleet, tm
                              durable=True)
     line.site.direct.call("queue.bind", queue=line.queue("b"), exchange=line.name, routing_key="b")
     line.start(b"bad", *[b"good"] * 40)
-    script = f"read job; echo $job >>{runs}; if [ $job = bad ]; then head -c 2000 /dev/zero; fi; sleep 0.02"
+    script = f"read job; echo $job >>{runs}; if [ $job = bad ]; then head -c 2000 /dev/zero; else echo; fi; sleep 0.02"
     with subprocess.Popen([binary(), "work", line.queue("a"), "--socket", line.daemon.socket, "--concurrency", "2",
                            "--", "sh", "-c", script], stderr=subprocess.PIPE) as worker:
         try:

@@ -72,7 +72,7 @@ def test_a_plain_receive_waits_beside_an_exclusive_consumer(door, connect):
 
 
 def test_a_plain_ack_is_answered_only_after_the_broker_has_it(door, rabbit, connect):
-    with Proxy(rabbit.address) as proxy:
+    with Proxy(rabbit.upstream) as proxy:
         door = door({"broker": {"url": proxy.url}})
         wire = connect(door)
         serve_one(door, wire)
