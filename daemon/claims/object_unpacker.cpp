@@ -12,7 +12,7 @@ namespace {
 constexpr size_t stored_piece_bytes = 8 * (age_chunk_bytes + age_tag_bytes);
 constexpr size_t bytes_a_turn = 4 * 1024 * 1024;  // read and unpacked
 
-FetchFailure unwanted() {
+UnpackFailure unwanted() {
   return {FetchFailure::Kind::unavailable, "nobody waits for it any more"};
 }
 
@@ -38,7 +38,7 @@ void ObjectUnpacker::run(const std::shared_ptr<Request>& request) {
     if (request->bytes == uint64_t{0}) return request->done(std::nullopt);
     if (untaken_.empty()) {
       const auto next = unpacker_.next(request->into);
-      if (!next) return request->done(FetchFailure{unpacker_.failure_kind(), next.error()});
+      if (!next) return request->done(UnpackFailure{unpacker_.failure_kind(), next.error()});
       if (unpacker_.is_done()) return request->done(std::nullopt);
       untaken_ = next.value();
       if (untaken_.empty()) {
@@ -77,7 +77,8 @@ bool ObjectUnpacker::read_stored(const std::shared_ptr<Request>& request) {
 
 bool ObjectUnpacker::feed(Request& request, Result<Piece> piece) {
   if (!piece) {
-    request.done(FetchFailure{FetchFailure::Kind::unavailable, piece.error()});
+    request.done(
+        UnpackFailure{FetchFailure::Kind::unavailable, piece.error(), UnpackFailure::Source::driver});
     return false;
   }
   stored_ = std::move(piece.value());

@@ -14,6 +14,15 @@
 
 namespace bellhop {
 
+struct UnpackFailure {
+  // A driver's reason names its claim, and the unpacker's does not.
+  enum class Source : uint8_t { unpacker, driver };
+
+  FetchFailure::Kind kind;
+  std::string reason;
+  Source source = Source::unpacker;
+};
+
 class ObjectUnpacker : public std::enable_shared_from_this<ObjectUnpacker> {
  public:
   // A compressed or encrypted object, and what opens it.
@@ -27,7 +36,7 @@ class ObjectUnpacker : public std::enable_shared_from_this<ObjectUnpacker> {
   struct Request {
     std::optional<uint64_t> bytes;    // nothing: all the rest, and the object's end is verified
     std::function<bool(Bytes)> take;  // false: nobody waits any more. Empty bytes tell of progress
-    std::function<void(std::optional<FetchFailure>)> done;
+    std::function<void(std::optional<UnpackFailure>)> done;
     PayloadHash* stored_hash = nullptr;  // gets the object's bytes, unless those are in memory
     std::span<uint8_t> into;   // if not empty, it is filled with the bytes, and has room for all of them
     bool in_one_turn = false;  // it gives way only while it waits for the store

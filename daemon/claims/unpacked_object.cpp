@@ -24,12 +24,12 @@ void UnpackedObject::read(uint64_t offset, size_t count, std::shared_ptr<Executo
     return !alive.expired();
   };
   request->done = [this, alive, piece, executor = std::move(executor),
-                   done = std::move(done)](std::optional<FetchFailure> failure) mutable {
+                   done = std::move(done)](std::optional<UnpackFailure> failure) mutable {
     executor->post([this, alive, piece, failure = std::move(failure), done = std::move(done)] {
       if (alive.expired()) return;
       if (!failure) return done(Piece{*piece, piece});
       unpacker_.reset();
-      const bool is_from_driver = failure->kind == FetchFailure::Kind::unavailable;
+      const bool is_from_driver = failure->source == UnpackFailure::Source::driver;
       done(
           Error{is_from_driver ? failure->reason : subject_ + ": after it was verified, " + failure->reason});
     });

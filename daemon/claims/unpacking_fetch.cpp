@@ -73,17 +73,13 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
                          [self = shared_from_this(), is_compared](FetchResult result) {
                            self->on_fetched(std::move(result), is_compared);
                          },
-                         !is_second_try_});
+                         !is_second_try_, request_.key});
   }
 
   void on_fetched(FetchResult result, bool was_compared) {
     if (ends_unwanted()) return;
     if (result.object != nullptr) return await_memory(std::move(result));
     if (was_compared && result.failure.kind == FetchFailure::Kind::corrupt) return fetch({});
-    // A driver knows only the object's name.
-    const std::string by_name = "claim " + proto::object_name(request_.key);
-    if (result.failure.reason.starts_with(by_name))
-      result.failure.reason.replace(0, by_name.size(), "claim " + request_.key);
     request_.answer(std::move(result));
   }
 
@@ -106,7 +102,7 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
     const auto self = shared_from_this();
     const auto all = std::make_shared<ObjectUnpacker::Request>();
     all->take = [self](Bytes bytes) { return self->take(bytes); };
-    all->done = [self](std::optional<FetchFailure> failure) { self->on_unpacked(std::move(failure)); };
+    all->done = [self](std::optional<UnpackFailure> failure) { self->on_unpacked(std::move(failure)); };
     if (stored_xxh128_.empty()) all->stored_hash = &stored_hash_;
     if (lent_ != nullptr) all->into = {lent_.get(), static_cast<size_t>(*source_.payload_bytes)};
     // Decrypting it takes only milliseconds. In one turn, the first payload to come is the first to be ready.
@@ -131,8 +127,10 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
     return true;
   }
 
-  void on_unpacked(std::optional<FetchFailure> failure) {
+  void on_unpacked(std::optional<UnpackFailure> failure) {
     using Kind = FetchFailure::Kind;
+    if (failure && failure->source == UnpackFailure::Source::driver)
+      return answer_failure({failure->kind, failure->reason});
     if (failure && failure->kind == Kind::unavailable) return fail(Kind::unavailable, failure->reason);
     if (stored_xxh128_.empty()) {
       if (failure) return try_again();
@@ -172,8 +170,12 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
   }
 
   void fail(FetchFailure::Kind kind, const std::string& why) {
+    answer_failure({kind, subject_ + ": " + why});
+  }
+
+  void answer_failure(FetchFailure failure) {
     lent_.reset();  // free for the next fetch when the caller hears of this
-    request_.answer({nullptr, {kind, why.starts_with("claim ") ? why : subject_ + ": " + why}});
+    request_.answer({nullptr, std::move(failure)});
   }
 
   StoreBackend& store_;

@@ -108,7 +108,8 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       // Again, in one opening of the directory: only its marker can tell that the object is missing.
       const auto directory = StoreDirectory::open(core_->place);
       if (!directory)
-        return FetchFailure{Kind::unavailable, fmt::format("claim {}: {}", request_.key, directory.error())};
+        return FetchFailure{Kind::unavailable,
+                            fmt::format("claim {}: {}", request_.shown_key(), directory.error())};
       // The marker comes first, because a directory that is being restored may get both in between.
       const Result<void> marker = directory.value().check_marker(core_->place);
       *file_ = FileDescriptor(openat(directory.value().fd(), request_.key.c_str(), open_flags));
@@ -158,7 +159,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       const auto waiter = request_.wanted.lock();
       if (waiter == nullptr)
         return FetchFailure{Kind::unavailable,
-                            fmt::format("claim {}: nobody waits for it any more", request_.key)};
+                            fmt::format("claim {}: nobody waits for it any more", request_.shown_key())};
       const size_t count = is_kept() ? static_cast<size_t>(size_bytes_ - offset_) : next_piece_bytes();
       uint8_t* const into = buffer->data() + (is_kept() ? offset_ : 0);
       const auto got = read_fully(file_->get(), offset_, into, count);
@@ -188,19 +189,20 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   FetchFailure cannot_open(const StoreDirectory& directory, const Result<void>& marker, int error) const {
     const StorePlace& place = core_->place;
     if (error == ENOENT) {
-      if (!marker) return {Kind::unavailable, fmt::format("claim {}: {}", request_.key, marker.error())};
+      if (!marker)
+        return {Kind::unavailable, fmt::format("claim {}: {}", request_.shown_key(), marker.error())};
       core_->id.read(directory);
       return {
           Kind::missing,
           fmt::format("claim {}: store '{}' has no such object: removed by retention, or stored elsewhere",
-                      request_.key, place.name)};
+                      request_.shown_key(), place.name)};
     }
     if (error == ELOOP)
       return failed(Kind::corrupt, "not a regular file but a symbolic link, which is not followed");
     // ENXIO: a socket, or a device without a driver.
     if (error == ENXIO) return failed(Kind::corrupt, "not a regular file");
-    std::string why = fmt::format("claim {}: store '{}' is unavailable: open: {}", request_.key, place.name,
-                                  errno_text(error));
+    std::string why = fmt::format("claim {}: store '{}' is unavailable: open: {}", request_.shown_key(),
+                                  place.name, errno_text(error));
     struct stat status {};
     if (error == EACCES) {
       if (fstatat(directory.fd(), request_.key.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) {
@@ -215,7 +217,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   }
 
   FetchFailure failed(Kind kind, const std::string& why) const {
-    return {kind, fmt::format("claim {}: store '{}': {}", request_.key, core_->place.name, why)};
+    return {kind, fmt::format("claim {}: store '{}': {}", request_.shown_key(), core_->place.name, why)};
   }
 
   std::string path() const { return core_->place.path + "/" + request_.key; }

@@ -62,7 +62,7 @@ std::shared_ptr<BackendUpload> MemoryStore::make_upload(std::unique_ptr<PayloadE
 
 void MemoryStore::fetch_verified(FetchRequest request) {
   Core::Object object = core_->find(request.key);
-  const std::string subject = fmt::format("claim {}: store '{}'", request.key, name());
+  const std::string subject = fmt::format("claim {}: store '{}'", request.shown_key(), name());
   if (!object.bytes)
     return request.answer({nullptr,
                            {FetchFailure::Kind::missing,

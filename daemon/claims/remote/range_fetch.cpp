@@ -182,7 +182,7 @@ class RangeFetch : public std::enable_shared_from_this<RangeFetch> {
     stop();
     request_.answer({nullptr,
                      {FetchFailure::Kind::unavailable,
-                      fmt::format("claim {}: store '{}': {}", request_.key, core_->name, why)}});
+                      fmt::format("claim {}: store '{}': {}", request_.shown_key(), core_->name, why)}});
   }
 
   void fall_back(const std::string& why) {

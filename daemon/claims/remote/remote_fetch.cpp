@@ -156,7 +156,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
 
   // Ends the attempt, for good.
   bool failed(Kind kind, const std::string& why) {
-    failure_ = {kind, fmt::format("claim {}: store '{}': {}", request_.key, core_->name, why)};
+    failure_ = {kind, fmt::format("claim {}: store '{}': {}", request_.shown_key(), core_->name, why)};
     return false;
   }
 

@@ -53,8 +53,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
                     client_tag](FailureOutcome outcome) {
       Channel* const alive = channels_.find(id, generation);
       if (alive == nullptr || alive->end.is_local() || alive->end.is_broker_closing()) return;
-      if (state_.client.gets_reports)
-        state_.local->report(id, client_tag, Published::confirmed, 0, name_of(outcome));
+      if (state_.client.gets_reports) state_.local->report_fate(id, client_tag, outcome);
       tracker_.settle_local(*alive, client_tag, false);
     };
   }

@@ -53,7 +53,7 @@ inline SpooledPublish publish(const std::string& body, const std::string& exchan
 inline Result<void> append(SpoolLane& lane, std::vector<SpooledPublish> publishes) {
   std::promise<Result<void>> outcome;
   lane.append(std::move(publishes), std::make_shared<AtOnce>(),
-              [&outcome](Result<void> done) { outcome.set_value(std::move(done)); });
+              [&outcome](AppendResult done) { outcome.set_value(std::move(done.outcome)); });
   return outcome.get_future().get();
 }
 

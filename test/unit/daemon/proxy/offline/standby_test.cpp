@@ -26,7 +26,7 @@ class ScriptedLane : public SpoolLane {
   uint64_t bytes = 0;
 
   void flush(const Result<void>& outcome = {}) {
-    for (const auto& done : std::exchange(waiting_, {})) done(outcome);
+    for (const auto& done : std::exchange(waiting_, {})) done({outcome});
   }
 
   bool is_in_use() const override { return has_backlog; }
@@ -34,7 +34,7 @@ class ScriptedLane : public SpoolLane {
   uint64_t waiting_bytes() const override { return bytes; }
   void declare_soon() override { ++forwarder_calls; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor>,
-              std::function<void(Result<void>)> done) override {
+              std::function<void(AppendResult)> done) override {
     for (const SpooledPublish& each : publishes) bodies += as_text(each.body);
     last_expiration = expiration_in(publishes.back().header);
     has_backlog = true;
@@ -42,7 +42,7 @@ class ScriptedLane : public SpoolLane {
   }
 
  private:
-  std::vector<std::function<void(Result<void>)>> waiting_;
+  std::vector<std::function<void(AppendResult)>> waiting_;
 };
 
 // It is itself the lane of the spooling routes.

@@ -31,7 +31,7 @@ class EmptySpool : public Spool, private SpoolLane {
     if (!value.empty()) facts_.emplace(name, std::move(value));
   }
 
-  using Appended = std::function<void(Result<void>)>;
+  using Appended = std::function<void(AppendResult)>;
   std::function<void(const Appended&)> on_append = [](const Appended&) { FAIL("nothing is spooled here"); };
 
  private:

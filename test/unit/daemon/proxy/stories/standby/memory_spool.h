@@ -43,7 +43,7 @@ class MemorySpool final : public Spool {
     uint64_t waiting_bytes() const override { return bytes_of(waiting); }
     void declare_soon() override { on_waiting(); }
     void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
-                std::function<void(Result<void>)> done) override {
+                std::function<void(AppendResult)> done) override {
       spool_.append(std::move(publishes), {this, {}, std::move(executor), std::move(done)});
     }
 
@@ -116,13 +116,13 @@ class MemorySpool final : public Spool {
 
  private:
   struct Write {
-    void answer(const Result<void>& outcome) const {
-      executor->post([call = done, outcome] { call(outcome); });
+    void answer(const AppendResult& result) const {
+      executor->post([call = done, result] { call(result); });
     }
     Lane* lane;
     std::deque<Message> messages;
     std::shared_ptr<Executor> executor;
-    std::function<void(Result<void>)> done;
+    std::function<void(AppendResult)> done;
   };
 
   Lane& find_or_make(const std::string& vhost, bool is_for_guests) {
@@ -151,7 +151,7 @@ class MemorySpool final : public Spool {
       if (is_full) ledger_.on_spool_answer(publish);
       if (!is_full) publish.in_spool = PublishRecord::InSpool::writing;
     }
-    if (is_full) return write.answer(Error{spool_is_full});
+    if (is_full) return write.answer({Error{spool_is_full}, AppendResult::Cause::no_room});
     if (unanswered_++ == 0 && answered_ms_ != clock_.now_ms) writing_since_ms_ = clock_.now_ms;
     writes_.push_back(std::move(write));
     note_size();
@@ -177,7 +177,7 @@ class MemorySpool final : public Spool {
     write.lane->pacer.add(fails ? 0 : count, clock_.now_ms, [this, write, fails] {
       unanswered_--;
       answered_ms_ = clock_.now_ms;
-      write.answer(fails ? Result<void>(Error{"the flush failed"}) : Result<void>());
+      write.answer(fails ? AppendResult{Error{"the flush failed"}} : AppendResult());
     });
     write.lane->on_waiting();
   }
