@@ -107,14 +107,15 @@ void SpoolSide::housekeeping(std::shared_ptr<const config::Config> config) {
 
 std::future<void> SpoolSide::renew_claims(std::shared_ptr<const config::Config> config) {
   if (spool_->state().bytes == 0) return {};
-  const auto done = std::make_shared<std::promise<void>>();
+  std::promise<void> done;
+  auto renewed = done.get_future();
   keep_claims_at_ms_ = UINT64_MAX;
-  threads_.run(nullptr, Work::upkeep, [this, done, config = std::move(config)] {
+  threads_.run(nullptr, Work::upkeep, [this, done = std::move(done), config = std::move(config)]() mutable {
     keep_claims_alive(*spool_, *config, is_ending_);
     keep_claims_at_ms_ = spool_->now_ms() + keep_claims_every_ms;
-    done->set_value();
+    done.set_value();
   });
-  return done->get_future();
+  return renewed;
 }
 
 RenewPayloads SpoolSide::renewer() const {
@@ -144,12 +145,13 @@ void SpoolSide::show_in(AdminSources& sources) {
 std::future<std::string> SpoolSide::ask(std::string request) {
   if (is_ending_ || requests_ >= requests_max) return {};
   ++requests_;
-  const auto promise = std::make_shared<std::promise<std::string>>();
-  auto answer = promise->get_future();
-  threads_.run(nullptr, Work::read, [this, promise, request = std::move(request)] {
-    promise->set_value(answer_encoded(*spool_, request));
-    --requests_;
-  });
+  std::promise<std::string> promise;
+  auto answer = promise.get_future();
+  threads_.run(nullptr, Work::read,
+               [this, promise = std::move(promise), request = std::move(request)]() mutable {
+                 promise.set_value(answer_encoded(*spool_, request));
+                 --requests_;
+               });
   return answer;
 }
 

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -19,7 +18,7 @@ class Strand : public Executor, public std::enable_shared_from_this<Strand> {
   Strand(std::shared_ptr<ThreadPool> pool, const void* owner, Work work)
       : pool_(std::move(pool)), owner_(owner), work_(work) {}
 
-  void post(std::function<void()> task) override {
+  void post(PostedTask task) override {
     {
       const std::lock_guard lock(mutex_);
       tasks_.push_back(std::move(task));
@@ -36,7 +35,7 @@ class Strand : public Executor, public std::enable_shared_from_this<Strand> {
   // The task keeps its place while it runs, so that post() starts no other.
   void run_front() {
     std::unique_lock lock(mutex_);
-    std::function<void()> task = std::move(tasks_.front());
+    PostedTask task = std::move(tasks_.front());
     lock.unlock();
     std::exchange(task, nullptr)();
     lock.lock();
@@ -50,7 +49,7 @@ class Strand : public Executor, public std::enable_shared_from_this<Strand> {
   const void* const owner_;
   const Work work_;
   std::mutex mutex_;
-  std::deque<std::function<void()>> tasks_;
+  std::deque<PostedTask> tasks_;
 };
 
 }  // namespace bellhop

@@ -31,8 +31,7 @@ ThreadPool::~ThreadPool() {
   stop();
 }
 
-void ThreadPool::run(const void* owner, Work work, std::function<void()> job,
-                     std::function<bool()> is_wanted) {
+void ThreadPool::run(const void* owner, Work work, PostedTask job, std::function<bool()> is_wanted) {
   std::unique_lock lock(mutex_);
   if (!stopping_ || live_ != 0) {
     const bool wakes =
@@ -56,7 +55,7 @@ void ThreadPool::drop_unwanted() {
   lock.unlock();  // what they own may queue a job as it ends
 }
 
-bool ThreadPool::go_on(const void* owner, Work work, std::function<void()> job) {
+bool ThreadPool::go_on(const void* owner, Work work, PostedTask job) {
   std::unique_lock lock(mutex_);
   if (live_ == 0) return false;
   const bool wakes = turns_.may_run(turns_.push_front(owner, work, {std::move(job), {}})) && call_thread();

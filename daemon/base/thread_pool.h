@@ -14,6 +14,7 @@
 #include <mutex>
 #include <vector>
 
+#include "daemon/base/executor.h"
 #include "daemon/base/turns.h"
 
 namespace bellhop {
@@ -44,13 +45,13 @@ class ThreadPool {
   // Any thread, its own too. Never waits. The queue has no bound of its own: callers bound what they have
   // under way. `owner` says who waits for the job and is only compared: a session's executor, or null. A job
   // must not throw. After stop() it runs `job` here and now.
-  void run(const void* owner, Work work, std::function<void()> job, std::function<bool()> is_wanted = {});
+  void run(const void* owner, Work work, PostedTask job, std::function<bool()> is_wanted = {});
   // For when the threads are stuck: destroys the queued jobs whose `is_wanted` says no. That must take no
   // lock.
   void drop_unwanted();
   // For a job: queues its next part before what waits in its line, and behind one job of each other line.
   // False: there is no thread for it, so the caller does it itself.
-  [[nodiscard]] bool go_on(const void* owner, Work work, std::function<void()> job);
+  [[nodiscard]] bool go_on(const void* owner, Work work, PostedTask job);
   // Does everything queued, then ends and joins every thread. Precondition: not on one of its own threads.
   void stop();
 
@@ -58,7 +59,7 @@ class ThreadPool {
 
  private:
   struct Job {
-    std::function<void()> run;
+    PostedTask run;
     std::function<bool()> is_wanted;
   };
 

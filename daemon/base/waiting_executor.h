@@ -15,7 +15,7 @@ namespace bellhop {
 
 class WaitingExecutor : public Executor {
  public:
-  void post(std::function<void()> task) override {
+  void post(PostedTask task) override {
     const std::lock_guard lock(mutex_);
     if (is_closed_) return;
     tasks_.push_back(std::move(task));
@@ -23,17 +23,17 @@ class WaitingExecutor : public Executor {
   }
   // Waits at most so long for a task, and runs all that are there then.
   void run_within(std::chrono::milliseconds time) {
-    std::deque<std::function<void()>> tasks;
+    std::deque<PostedTask> tasks;
     {
       std::unique_lock lock(mutex_);
       wake_.wait_for(lock, time, [this] { return !tasks_.empty(); });
       tasks.swap(tasks_);
     }
-    for (const auto& task : tasks) task();
+    for (PostedTask& task : tasks) task();
   }
   // As Executor says. A task may own the executor, so without this both could stay for ever.
   void close() {
-    std::deque<std::function<void()>> tasks;  // they end outside of the lock
+    std::deque<PostedTask> tasks;  // they end outside of the lock
     const std::lock_guard lock(mutex_);
     is_closed_ = true;
     tasks.swap(tasks_);
@@ -46,7 +46,7 @@ class WaitingExecutor : public Executor {
         if (watch != nullptr && watch->should_give_up()) return false;
         wake_.wait_for(lock, std::chrono::milliseconds(100));
       }
-      const auto task = std::move(tasks_.front());
+      PostedTask task = std::move(tasks_.front());
       tasks_.pop_front();
       lock.unlock();
       task();
@@ -57,7 +57,7 @@ class WaitingExecutor : public Executor {
  private:
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::deque<std::function<void()>> tasks_;
+  std::deque<PostedTask> tasks_;
   bool is_closed_ = false;
 };
 

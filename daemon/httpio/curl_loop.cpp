@@ -73,7 +73,7 @@ void* CurlLoop::thread_main(void* self) {
   return nullptr;
 }
 
-void CurlLoop::post(std::function<void()> task) {
+void CurlLoop::post(PostedTask task) {
   mailbox_->post([this, task = std::move(task)]() mutable { backlog_.push_back(std::move(task)); });
 }
 
@@ -82,7 +82,7 @@ void CurlLoop::post(std::function<void()> task) {
 void CurlLoop::run_backlog() {
   const auto until = std::chrono::steady_clock::now() + backlog_turn_max;
   while (!backlog_.empty()) {
-    const std::function<void()> task = std::move(backlog_.front());
+    PostedTask task = std::move(backlog_.front());
     backlog_.pop_front();
     task();
     if (std::chrono::steady_clock::now() >= until) break;

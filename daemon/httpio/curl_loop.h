@@ -45,7 +45,7 @@ class CurlLoop {
   // Before the first post(). All transfers trust this bundle besides their own.
   void also_trust(std::string bundle) { extra_bundle_ = std::move(bundle); }
   // Any thread, at any time. Tasks run in order. After stop() they are dropped.
-  void post(std::function<void()> task);
+  void post(PostedTask task);
   // Any other thread. Runs `last` as the last task; then the thread ends and is joined. Precondition: no
   // transfer is left when `last` has run.
   void stop(std::function<void()> last);
@@ -95,7 +95,7 @@ class CurlLoop {
   std::string extra_bundle_;
   std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;
-  std::deque<std::function<void()>> backlog_;  // the loop's thread
+  std::deque<PostedTask> backlog_;  // the loop's thread
   size_t lookups_since_connect_ = 0;
   uint64_t last_lookup_ms_ = 0, short_name_cache_until_ms_ = 0;
   pthread_t thread_{};

@@ -32,7 +32,7 @@ std::shared_ptr<Mailbox> Mailbox::behind(std::shared_ptr<Mailbox> front, std::fu
   return mailbox;
 }
 
-void Mailbox::post(std::function<void()> task) {
+void Mailbox::post(PostedTask task) {
   std::unique_lock<std::mutex> lock(mutex_);
   if (!open_) return;  // `task` is a parameter: it is destroyed after the lock is let go
   posted_.push_back(std::move(task));
@@ -54,7 +54,7 @@ void Mailbox::run_posted() {
     const std::lock_guard<std::mutex> lock(mutex_);
     running_.swap(posted_);
   }
-  for (std::function<void()>& task : running_) {
+  for (PostedTask& task : running_) {
     if (closed_) break;
     task();
     task = nullptr;  // what it holds goes before the next one runs, as with a single call
@@ -66,7 +66,7 @@ void Mailbox::run_posted() {
 void Mailbox::close() {
   if (closed_) return;
   closed_ = true;
-  std::vector<std::function<void()>> dropped;
+  std::vector<PostedTask> dropped;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     open_ = false;

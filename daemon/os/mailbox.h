@@ -28,7 +28,7 @@ class Mailbox : public Executor, public std::enable_shared_from_this<Mailbox> {
 
   // Any thread, as long as the caller holds the shared_ptr, also after the loop is gone. Wakes the loop at
   // most once a batch.
-  void post(std::function<void()> task) override;
+  void post(PostedTask task) override;
   // The loop's thread, also inside a task. Waiting and later tasks are destroyed unrun, outside the lock. A
   // second close is ignored.
   void close();
@@ -45,10 +45,10 @@ class Mailbox : public Executor, public std::enable_shared_from_this<Mailbox> {
   // 1.44), and the wake-up has often just taken the sender's processor. A sender shares it, so close() need
   // not wait.
   std::shared_ptr<const FileDescriptor> event_;
-  bool open_ = true;                            // under the lock
-  std::vector<std::function<void()>> posted_;   // under the lock
-  std::vector<std::function<void()>> running_;  // the loop's thread; kept for its capacity
-  bool closed_ = false;                         // the loop's thread
+  bool open_ = true;                 // under the lock
+  std::vector<PostedTask> posted_;   // under the lock
+  std::vector<PostedTask> running_;  // the loop's thread; kept for its capacity
+  bool closed_ = false;              // the loop's thread
 };
 
 }  // namespace bellhop

@@ -177,9 +177,11 @@ std::vector<RemoteAnswer> wait_for_calls(const std::shared_ptr<RemoteCore>& core
                                          const std::vector<std::shared_ptr<RemoteCall>>& calls) {
   std::vector<std::future<RemoteAnswer>> futures;
   for (const auto& call : calls) {
-    const auto promise = std::make_shared<std::promise<RemoteAnswer>>();
-    futures.push_back(promise->get_future());
-    call->done = [promise](RemoteAnswer answer) { promise->set_value(std::move(answer)); };
+    std::promise<RemoteAnswer> promise;
+    futures.push_back(promise.get_future());
+    call->done = [promise = std::move(promise)](RemoteAnswer answer) mutable {
+      promise.set_value(std::move(answer));
+    };
   }
   core->loop->post([core, calls] {
     for (const auto& call : calls) core->client->start(call);

@@ -41,12 +41,13 @@ void GroupCommit::post(Kind kind, Work work, Done done) {
 }
 
 Result<void> GroupCommit::run(Kind kind, Work work, Done done) {
-  const auto promise = std::make_shared<std::promise<Result<void>>>();
-  auto outcome = promise->get_future();
-  post(kind, std::move(work), [promise, done = std::move(done)](const Result<void>& result) {
-    if (done) done(result);
-    promise->set_value(result);
-  });
+  std::promise<Result<void>> promise;
+  auto outcome = promise.get_future();
+  post(kind, std::move(work),
+       [promise = std::move(promise), done = std::move(done)](const Result<void>& result) mutable {
+         if (done) done(result);
+         promise.set_value(result);
+       });
   return outcome.get();
 }
 
@@ -66,7 +67,7 @@ void GroupCommit::serve() {
     }
     if (std::any_of(jobs.begin(), jobs.end(), [](const Job& job) { return job.kind == Kind::write; }))
       commit(jobs);
-    for (const Job& job : jobs) {
+    for (Job& job : jobs) {
       if (job.kind != Kind::read) continue;
       job.work(*files_);
       job.done(files_->end_reading());
@@ -75,7 +76,7 @@ void GroupCommit::serve() {
   }
 }
 
-bool GroupCommit::commit(const std::vector<Job>& jobs) {
+bool GroupCommit::commit(std::span<Job> jobs) {
   files_->begin();
   const Result<void> room = files_->take_room(0);
   for (const Job& job : jobs) {
@@ -83,7 +84,7 @@ bool GroupCommit::commit(const std::vector<Job>& jobs) {
   }
   const Result<void> outcome = files_->commit();
   note(outcome ? room : outcome);
-  for (const Job& job : jobs) {
+  for (Job& job : jobs) {
     if (job.kind == Kind::write) job.done(outcome);
   }
   if (outcome) reusable_bytes_ = files_->reusable_bytes();
@@ -92,7 +93,8 @@ bool GroupCommit::commit(const std::vector<Job>& jobs) {
 }
 
 bool GroupCommit::clean() {
-  return commit({{Kind::write, &SpoolFiles::clean, [](const Result<void>&) {}}});
+  Job job{Kind::write, &SpoolFiles::clean, [](const Result<void>&) {}};
+  return commit(std::span(&job, 1));
 }
 
 void GroupCommit::keep_up() {

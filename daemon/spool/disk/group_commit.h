@@ -15,6 +15,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <thread>
 #include <vector>
 
@@ -28,7 +29,7 @@ class GroupCommit {
   // Both are called on the thread. What the work asks of the files tells no errors by itself: they come to
   // `done`, and then nothing that the whole transaction put or changed is on disk.
   using Work = std::function<void(SpoolFiles&)>;
-  using Done = std::function<void(const Result<void>&)>;
+  using Done = std::move_only_function<void(const Result<void>&)>;
   // A read may also remove messages, which needs no transaction.
   enum class Kind { write, read };
 
@@ -56,7 +57,7 @@ class GroupCommit {
     Done done;
   };
   void serve();
-  bool commit(const std::vector<Job>& jobs);
+  bool commit(std::span<Job> jobs);
   bool clean();
   void keep_up();
   void note(const Result<void>& outcome);

@@ -59,7 +59,7 @@ class TemporaryDirectory {
 
 class TestExecutor : public Executor {
  public:
-  void post(std::function<void()> task) override {
+  void post(PostedTask task) override {
     {
       std::lock_guard lock(mutex_);
       if (!closed_) tasks_.push_back(std::move(task));
@@ -67,7 +67,7 @@ class TestExecutor : public Executor {
     posted_.notify_all();
   }
   void close() {
-    std::deque<std::function<void()>> dropped;
+    std::deque<PostedTask> dropped;
     std::lock_guard lock(mutex_);
     closed_ = true;
     dropped.swap(tasks_);
@@ -95,7 +95,7 @@ class TestExecutor : public Executor {
  private:
   std::mutex mutex_;
   std::condition_variable posted_;
-  std::deque<std::function<void()>> tasks_;
+  std::deque<PostedTask> tasks_;
   bool closed_ = false;
 };
 

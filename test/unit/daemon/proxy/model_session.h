@@ -14,7 +14,7 @@ namespace bellhop::test {
 // Runs tasks when a test says so, in the order posted.
 class TaskQueue : public Executor {
  public:
-  void post(std::function<void()> task) override {
+  void post(PostedTask task) override {
     const std::lock_guard lock(mutex_);
     if (is_closed_) return;
     tasks_.push_back(std::move(task));
@@ -22,8 +22,8 @@ class TaskQueue : public Executor {
   }
   // False: there was none.
   bool run() {
-    const Tasks tasks = take();
-    for (const auto& task : tasks) {
+    Tasks tasks = take();
+    for (PostedTask& task : tasks) {
       if (!is_closed_) task();
     }
     return !tasks.empty();
@@ -37,7 +37,7 @@ class TaskQueue : public Executor {
   std::function<void()> on_post;  // on the caller's thread
 
  private:
-  using Tasks = std::deque<std::function<void()>>;
+  using Tasks = std::deque<PostedTask>;
   Tasks take() {
     const std::lock_guard lock(mutex_);
     return std::exchange(tasks_, {});

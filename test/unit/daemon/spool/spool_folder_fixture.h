@@ -15,7 +15,7 @@
 namespace bellhop::test {
 
 struct AtOnce final : Executor {
-  void post(std::function<void()> task) override { task(); }
+  void post(PostedTask task) override { task(); }
 };
 
 struct TestFolder {

@@ -13,12 +13,12 @@ namespace {
 
 // A memory store answers on its caller's thread.
 struct UploadTasks final : Executor {
-  void post(std::function<void()> task) override { waiting.push_back(std::move(task)); }
+  void post(PostedTask task) override { waiting.push_back(std::move(task)); }
   void run() {
     for (; !waiting.empty(); waiting.pop_front()) waiting.front()();
   }
 
-  std::deque<std::function<void()>> waiting;
+  std::deque<PostedTask> waiting;
 };
 
 }  // namespace
