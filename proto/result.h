@@ -54,7 +54,10 @@ class [[nodiscard]] Result<void> {
 
   bool ok() const { return ok_; }
   explicit operator bool() const { return ok_; }
-  const std::string& error() const { return error_; }
+  const std::string& error() const {
+    if (ok_) abort_for_misused_result(nullptr);
+    return error_;
+  }
 
  private:
   std::string error_;

@@ -171,7 +171,7 @@ Result<void> SpoolFiles::for_each_file(const std::function<Result<void>(SpoolFil
     if (!files_[i]->is_damaged()) continue;
     const std::string path = files_[i]->path();
     files_.erase(files_.begin() + static_cast<std::ptrdiff_t>(i));
-    set_aside_damaged(path, done.error());
+    set_aside_damaged(path, done ? std::string() : done.error());
     is_count_due_ = true;
   }
   return outcome;

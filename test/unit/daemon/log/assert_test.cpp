@@ -12,6 +12,7 @@
 #include "daemon/log/dev_assert.h"
 #include "daemon/log/log.h"
 #include "daemon/os/file_descriptor.h"
+#include "proto/result.h"
 #include "test/support/catch.h"
 
 using namespace bellhop;
@@ -76,6 +77,17 @@ TEST_CASE("an assertion that holds evaluates its condition once, and nothing hap
   REQUIRE(WIFEXITED(death.status));
   REQUIRE(WEXITSTATUS(death.status) == 0);
   REQUIRE(death.log == "");
+}
+
+TEST_CASE("asking a result for what it does not hold aborts", "[assert]") {
+  const auto aborts_with = [](const std::string& text, const std::function<void()>& what) {
+    const Death death = death_by(what);
+    return aborted(death) && death.log.ends_with("unchecked result: " + text + "\n");
+  };
+  CHECK(aborts_with("it is gone", [] { static_cast<void>(Result<int>(Error{"it is gone"}).value()); }));
+  CHECK(aborts_with("it holds no error", [] { static_cast<void>(Result<int>(1).error()); }));
+  CHECK(aborts_with("it holds no error", [] { static_cast<void>(Result<void>().error()); }));
+  CHECK(Result<void>(Error{"it is gone"}).error() == "it is gone");
 }
 
 TEST_CASE("a second outcome of a publish aborts a development build, and no other", "[assert]") {

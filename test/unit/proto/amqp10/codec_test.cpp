@@ -38,7 +38,8 @@ std::string composite_error(std::string_view text) {
   const Buffer bytes = from_hex(text);
   Bytes in = bytes;
   Composite composite;
-  return take_composite(in, composite).error();
+  const auto taken = take_composite(in, composite);
+  return taken ? "" : taken.error();
 }
 
 }  // namespace

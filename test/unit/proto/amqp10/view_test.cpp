@@ -109,7 +109,8 @@ HeaderEdits appending(const Buffer& fields) {
 std::string split_error(const Buffer& message) {
   MessageSplitter splitter;
   split_in_pieces(splitter, message, 3);
-  return splitter.finish().error();
+  const auto finished = splitter.finish();
+  return finished ? "" : finished.error();
 }
 
 // Wide encodings, a named descriptor, and values that 0-9-1 lacks.
