@@ -220,7 +220,7 @@ def test_only_new_stories_may_fail_and_each_week_has_its_own(ci, tmp_path, monke
 def test_only_the_full_set_installs_the_linters_of_debian_12():
     plain, full = (set(run("--packages", *labels).stdout.split()) for labels in ([], ["full"]))
     assert "rabbitmq-server" in plain and plain < full
-    assert {"clang-format-14", "clang-tidy-22"} <= full - plain
+    assert {"clang-format-22", "clang-tidy-22"} <= full - plain
 
 
 @pytest.mark.parametrize("arguments, package", [

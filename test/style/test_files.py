@@ -7,9 +7,9 @@ from tree import ROOT, sources
 
 
 def test_every_file_is_formatted():
-    """By clang-format 14, Debian 12's: another version breaks lines otherwise."""
-    clang_format = shutil.which("clang-format-14")
-    assert clang_format, "clang-format-14 is not installed (test/run installs it)"
+    """By clang-format 22: another version breaks lines otherwise."""
+    clang_format = shutil.which("clang-format-22")
+    assert clang_format, "clang-format-22 is not installed (test/run installs it)"
     files = [str(path) for path in sources("proto", "config", "daemon", "test") if path.suffix != ".c"]
     done = subprocess.run([clang_format, "--dry-run", "-Werror", *files], cwd=ROOT, stderr=subprocess.PIPE, text=True)
-    assert done.returncode == 0, f"clang-format-14 -i would change:\n{done.stderr[:4000]}"
+    assert done.returncode == 0, f"clang-format-22 -i would change:\n{done.stderr[:4000]}"
