@@ -42,7 +42,7 @@ void Spill::consider(const std::shared_ptr<Delivery>& delivery) {
       [this, weak = std::weak_ptr(delivery), file = std::move(file), at = *offset, executor = executor_,
        frames = std::move(frames)]() mutable {
         auto outcome = file->write(at, frames);
-        if (outcome) frames = {};
+        if (outcome) frames = Buffer();
         executor->post([this, weak = std::move(weak), outcome, frames = std::move(frames)]() mutable {
           if (auto alive = weak.lock()) written(alive, outcome, std::move(frames));
         });
