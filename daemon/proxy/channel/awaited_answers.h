@@ -53,7 +53,7 @@ class AwaitedAnswers {
   bool has_open_get() const {
     if (!gets_.empty()) return true;
     const auto answer = queued_get_ok();
-    return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
+    return answer != nullptr && answer->is_in_queue() && answer->awaits_get_answer();
   }
 
   // --- queue.declare ---

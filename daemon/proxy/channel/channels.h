@@ -73,7 +73,9 @@ class Channels {
     Channel* found = find(id);
     return found != nullptr && found->generation == generation ? found : nullptr;
   }
-  Channel* of(const Delivery& delivery) const { return find(delivery.channel, delivery.generation); }
+  Channel* of(const Delivery& delivery) const {
+    return find(delivery.channel(), delivery.source().generation);
+  }
   // None if the broker has the delivery back.
   FoundInput find_input(const ChannelTag& place) const {
     Channel* const channel = find(place.channel, place.generation);

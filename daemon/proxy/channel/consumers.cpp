@@ -3,19 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/channel/publish_state.h"
-
 namespace bellhop {
-
-bool Consumer::takes_lasting_no_ack() const {
-  return no_ack && temporary_queue == 0 && queue != direct_reply_queue;
-}
-
-bool Consumer::take_from_allowance(std::optional<uint64_t> payload_bytes) const {
-  if (!payload_bytes || *payload_bytes > allowance_bytes) return false;
-  allowance_bytes -= *payload_bytes;
-  return true;
-}
 
 void Consumers::put(std::string_view tag, Consumer consumer) {
   const auto [found, is_new] = known_.try_emplace(std::string(tag));

@@ -5,27 +5,27 @@ namespace bellhop {
 namespace {
 
 bool is_no_ack_delivery(const DeliveryQueue::Entry& entry) {
-  return entry->kind == DeliveryKind::deliver && entry->no_ack;
+  return entry->is_of_no_ack_consumer();
 }
 
 bool is_no_ack_reply(const DeliveryQueue::Entry& entry) {
-  return entry->may_be_reply && is_no_ack_delivery(entry);
+  return entry->source().may_be_reply && is_no_ack_delivery(entry);
 }
 
 // One whose store has yet to answer could block the deliveries that it has overtaken. But only the front is
 // sure to get memory and a transfer's place.
 bool may_overtake(const Delivery& delivery) {
-  const bool awaits_answer = delivery.is(Delivery::State::fetching) &&
-                             (delivery.watch == nullptr || !delivery.watch->waits_for_memory());
-  return !delivery.open && !delivery.waits_for_store() && !awaits_answer;
+  const bool awaits_answer =
+      delivery.fetching() != nullptr && !delivery.fetching()->watch->waits_for_memory();
+  return !delivery.is_arriving() && !delivery.waits_for_store() && !awaits_answer;
 }
 
 }  // namespace
 
 void DeliveryQueue::push(Entry delivery) {
-  delivery->memory = MemoryLease(memory_, MemoryUse::delivery, delivery->held_bytes());
-  if (delivery->kind == DeliveryKind::notice) notices_++;
-  if (delivery->is_near_limit) near_limit_++;
+  delivery->enter_queue({}, memory_);
+  if (delivery->kind() == DeliveryKind::notice) notices_++;
+  if (delivery->source().is_near_limit) near_limit_++;
   if (is_no_ack_delivery(delivery)) may_have_no_ack_ = true;
   if (is_no_ack_reply(delivery)) may_have_reply_ = true;
   entries_.push_back(std::move(delivery));
@@ -33,14 +33,12 @@ void DeliveryQueue::push(Entry delivery) {
 
 void DeliveryQueue::push_frames(uint16_t channel, uint64_t generation, DeliveryKind kind, Bytes frames,
                                 const std::string& consumer_tag) {
-  auto entry = std::make_shared<Delivery>();
-  entry->channel = channel;
-  entry->generation = generation;
-  entry->kind = kind;
-  entry->no_ack = true;
-  entry->consumer_tag = consumer_tag;
-  put(entry->frames, frames);
-  push(std::move(entry));
+  Buffer copy(frames.begin(), frames.end());
+  push(std::make_shared<Delivery>(
+      DeliverySource{.channel = channel, .generation = generation, .consumer_tag = consumer_tag},
+      Settlement{.kind = kind, .no_ack = true},
+      kind == DeliveryKind::notice ? DeliveryContent(NoticeContent{std::move(copy)})
+                                   : DeliveryContent(RelayedContent{std::move(copy)})));
 }
 
 void DeliveryQueue::pop_front() {
@@ -72,9 +70,9 @@ void DeliveryQueue::clear() {
 }
 
 void DeliveryQueue::uncount(Delivery& delivery) {
-  delivery.memory.end();
-  if (delivery.kind == DeliveryKind::notice) notices_--;
-  if (delivery.is_near_limit) near_limit_--;
+  delivery.leave_queue({});
+  if (delivery.kind() == DeliveryKind::notice) notices_--;
+  if (delivery.source().is_near_limit) near_limit_--;
 }
 
 }  // namespace bellhop

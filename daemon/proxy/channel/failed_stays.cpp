@@ -18,12 +18,14 @@ void end_stay(const FailedStay& stay, const Snapshot& snapshot) {
 
 void FailedStays::add(const Channel& channel, const Delivery& claim,
                       const std::shared_ptr<const Snapshot>& snapshot) {
-  if (!config::is_queue_of_failures(claim.queue) || claim.of_stream() != Delivery::OfStream::no) return;
+  if (!config::is_queue_of_failures(claim.queue()) || claim.of_stream() != Delivery::OfStream::no) return;
   // A get that crosses a recover only looks like no_ack: the broker has its message back.
-  if (claim.kind == DeliveryKind::get_ok && channel.awaited.has_recover()) return;
-  FailedStay stay{FailedStay::Event::consumed, claim.key, claim.queue, ParsedHeader(claim.header).replays};
-  if (claim.no_ack) return end_stay(stay, *snapshot);
-  if (by_tag_.size() < UINT16_MAX) by_tag_.insert_or_assign(claim.tag, Entry{std::move(stay), snapshot});
+  if (claim.kind() == DeliveryKind::get_ok && channel.awaited.has_recover()) return;
+  const ClaimContent& content = *claim.claim();
+  FailedStay stay{FailedStay::Event::consumed, content.key, claim.queue(),
+                  ParsedHeader(content.message.header).replays};
+  if (claim.no_ack()) return end_stay(stay, *snapshot);
+  if (by_tag_.size() < UINT16_MAX) by_tag_.insert_or_assign(claim.tag(), Entry{std::move(stay), snapshot});
 }
 
 void FailedStays::on_own_settle(const Channel& channel, uint64_t tag, bool requeues) {

@@ -101,14 +101,16 @@ MessageFacts facts_of_arrival(const Channel& channel) {
 }
 
 MessageFacts facts_of(const Delivery& delivery) {
-  // A plain one has no method of its own, but it has facts if it was watched.
-  MessageFacts facts = facts_of_content(delivery.channel, delivery.kind, delivery.method, delivery.header);
-  if (!facts.address && delivery.facts != nullptr) facts.address = delivery.facts->address;
-  const bool is_restored = delivery.is(Delivery::State::ready);
-  facts.queue = delivery.queue;
-  facts.size_bytes = is_restored ? delivery.object->size_bytes() : delivery.body.size();
-  facts.store = is_restored && delivery.store != nullptr ? delivery.store->name() : delivery.named_store;
-  facts.key = delivery.key;
+  const MessageHead head = delivery.head();
+  MessageFacts facts = facts_of_content(delivery.channel(), delivery.kind(), head.method, head.header);
+  if (!facts.address && delivery.facts() != nullptr) facts.address = delivery.facts()->address;
+  const stage::Ready* const ready = delivery.ready();
+  facts.queue = delivery.queue();
+  facts.size_bytes = ready != nullptr ? ready->object->size_bytes() : head.body_bytes;
+  if (const ClaimContent* const claim = delivery.claim()) {
+    facts.store = ready != nullptr ? claim->store_name() : claim->named_store;
+    facts.key = claim->key;
+  }
   return facts;
 }
 

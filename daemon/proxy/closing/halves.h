@@ -25,8 +25,8 @@ class LowerHalf {
  public:
   // Parks what no_ack consumers were not handed: the broker has forgotten it.
   virtual void park_unhanded(Channel& channel) = 0;
-  // The client has cancelled this consumer: rule 23 of end/end_rules.h.
-  virtual void park_claims_of(Channel& channel, std::string_view consumer_tag) = 0;
+  // The client has cancelled this consumer: rule 4 of deliver/no_ack_ends.h.
+  virtual void on_cancel(Channel& channel, std::string_view consumer_tag) = 0;
   // Drops what is arriving and what is held, but for a content that is half out and returns.
   virtual void abandon_deliveries(Channel& channel) = 0;
   // basic.recover went up: the broker has everything unacknowledged back.

@@ -18,6 +18,7 @@
 #include "daemon/proxy/deliver/arrivals.h"
 #include "daemon/proxy/deliver/fetcher.h"
 #include "daemon/proxy/deliver/handover.h"
+#include "daemon/proxy/deliver/no_ack_ends.h"
 #include "daemon/proxy/outcome/returned_starts.h"
 
 namespace bellhop {
@@ -25,12 +26,13 @@ namespace bellhop {
 class DeliveryFrames : SessionPart {
  public:
   DeliveryFrames(const SessionPart& session, ClientWriter& to_client, ReturnedStarts& starts,
-                 Arrivals& arrivals, Fetcher& fetcher, Handover& handover)
+                 Arrivals& arrivals, Fetcher& fetcher, const NoAckEnds& no_ack_ends, Handover& handover)
       : SessionPart(session),
         to_client_(to_client),
         starts_(starts),
         arrivals_(arrivals),
         fetcher_(fetcher),
+        no_ack_ends_(no_ack_ends),
         handover_(handover) {}
 
   // The frames of a content, in their order. False: the broker broke the protocol.
@@ -66,23 +68,24 @@ class DeliveryFrames : SessionPart {
   void reframe_body(DeliveryAssembly& out, uint16_t channel, Bytes payload, bool last);
   // Where the arriving content is written: to the client, or into its entry of the channel's queue.
   Buffer& frames_of(DeliveryAssembly& out) {
-    return out.entry != nullptr ? out.entry->frames : to_client_.content();
+    return out.entry != nullptr ? out.entry->arriving_frames() : to_client_.content();
   }
   // One of its frames as it came.
   void pass(DeliveryAssembly& out, Bytes raw) {
-    out.entry != nullptr ? put(out.entry->frames, raw) : to_client_.relay(raw);
+    out.entry != nullptr ? put(out.entry->arriving_frames(), raw) : to_client_.relay(raw);
   }
   void pass(DeliveryAssembly& out, const BorrowedFrame& frame) {
     frame.is_owned() ? put(frames_of(out), frame.view()) : pass(out, frame.view());
   }
   void finish_plain(Channel& channel);
   void finish_claim(Channel& channel);
-  std::shared_ptr<Delivery> new_delivery(Channel& channel);
+  std::shared_ptr<Delivery> new_delivery(Channel& channel, DeliveryContent content);
 
   ClientWriter& to_client_;
   ReturnedStarts& starts_;
   Arrivals& arrivals_;
   Fetcher& fetcher_;
+  const NoAckEnds& no_ack_ends_;
   Handover& handover_;
   std::vector<uint16_t> borrowing_;  // channels whose method and header may still be borrowed
 };

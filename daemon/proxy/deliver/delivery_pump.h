@@ -20,6 +20,7 @@
 #include "daemon/proxy/deliver/body_stream.h"
 #include "daemon/proxy/deliver/fetcher.h"
 #include "daemon/proxy/deliver/handover.h"
+#include "daemon/proxy/deliver/no_ack_ends.h"
 #include "daemon/proxy/deliver/spill.h"
 #include "daemon/proxy/deliver/undeliverable.h"
 
@@ -28,7 +29,8 @@ namespace bellhop {
 class DeliveryPump : SessionPart {
  public:
   DeliveryPump(const SessionPart& session, ClientWriter& to_client, ProxyAcks& proxy_acks, Fetcher& fetcher,
-               Spill& spill, BodyStream& body_stream, Undeliverable& undeliverable, Handover& handover)
+               Spill& spill, BodyStream& body_stream, Undeliverable& undeliverable, NoAckEnds& no_ack_ends,
+               Handover& handover)
       : SessionPart(session),
         to_client_(to_client),
         proxy_acks_(proxy_acks),
@@ -36,6 +38,7 @@ class DeliveryPump : SessionPart {
         spill_(spill),
         body_stream_(body_stream),
         undeliverable_(undeliverable),
+        no_ack_ends_(no_ack_ends),
         handover_(handover) {}
 
   // Does for all channels what can be done now.
@@ -76,6 +79,7 @@ class DeliveryPump : SessionPart {
   Spill& spill_;
   BodyStream& body_stream_;
   Undeliverable& undeliverable_;
+  NoAckEnds& no_ack_ends_;
   Handover& handover_;
   size_t next_channel_ = 0;  // whose turn it is to begin a body
 };

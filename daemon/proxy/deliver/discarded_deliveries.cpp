@@ -1,6 +1,7 @@
 #include "daemon/proxy/deliver/discarded_deliveries.h"
 
 #include "daemon/log/trouble.h"
+#include "daemon/proxy/deliver/no_ack_ends.h"
 
 namespace bellhop {
 
@@ -33,7 +34,7 @@ bool DiscardedDeliveries::on_frame(const proto::Frame& frame) {
   if (found == sources_.end()) return false;
   const Channel* const channel = state_.ending ? nullptr : channels_.find(frame.channel);
   if (channel != nullptr &&
-      (channel->has_queued_deliveries() || channel->consumers.parks_rest_of(deliver.value().consumer_tag)))
+      (channel->has_queued_deliveries() || NoAckEnds::parks_rest_of(*channel, deliver.value().consumer_tag)))
     return false;  // the relay parks it
   report_lost_no_ack(state_, frame.channel, found->second.queue,
                      "the broker sent it after its consumer's connection was closed");

@@ -80,15 +80,17 @@ class Fetcher : SessionPart {
   std::optional<uint64_t> tick();
 
  private:
+  static ClaimContent& claim_of(Delivery& delivery) { return delivery.claim({}); }
+  static Hold& hold_of(Delivery& delivery) { return delivery.hold({}); }
   bool has_place() const;
   void read_claim_headers(Delivery& delivery) const;
   void report_age(const Delivery& delivery, int64_t written_at_ms) const;
   void on_missing(const std::shared_ptr<Delivery>& delivery);
   // Asks again later. Once consume.hold_max is over, or at once when the delivery came back before, it has
   // failed.
-  void hold(const std::shared_ptr<Delivery>& delivery, const std::string& why);
+  void hold(const std::shared_ptr<Delivery>& delivery, std::string why);
   void give_up(const std::shared_ptr<Delivery>& delivery);
-  void report_held(Delivery& delivery) const;
+  void report_held(Delivery& delivery, uint64_t since_ms) const;
   std::optional<uint64_t> retry();
   std::optional<uint64_t> look_for_silence();
   // How long nothing may come of it.
@@ -97,7 +99,8 @@ class Fetcher : SessionPart {
   void stat(const std::shared_ptr<Delivery>& delivery);
   void note_found(const Delivery& delivery, Claim found);
   void fetched(const std::shared_ptr<Delivery>& delivery, FetchResult result);
-  void fail(const std::shared_ptr<Delivery>& delivery, const std::string& why);
+  void restored(Channel& channel, Delivery& delivery, FetchResult result);
+  void fail(const std::shared_ptr<Delivery>& delivery, DeliveryFailure failure);
 
   TransferSlots& slots_;
   UnpackQueue unpack_queue_;

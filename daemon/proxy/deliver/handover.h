@@ -28,6 +28,10 @@ class Handover {
       channel.give_to_client(content.tag);
     }
   }
+  void handed(Channel& channel, DeliveryPath path, Delivery& delivery) {
+    std::unique_ptr<MessageFacts> facts = delivery.take_facts();
+    handed(channel, path, delivery.settlement(), facts);
+  }
 
  private:
   PublishTracker& tracker_;

@@ -24,8 +24,9 @@ class Parker : SessionPart {
   // `done` is called once, at once if the park cannot begin. parked: the broker has confirmed the copy, and
   // the original is acknowledged. `holds_get`: the client waits for the answer to its basic.get.
   // `release_get` is called, perhaps at once, if a broker alarm holds up such a park: the get is not to wait.
-  void park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
-            std::function<void()> release_get);
+  // `original` is the delivery's message, and is read only during the call.
+  void park(Channel& channel, const Delivery& delivery, const WholeMessage& original, bool holds_get,
+            Done done, std::function<void()> release_get);
   // Republisher::notify_caller, for a delivery that is rejected instead.
   void notify_caller(const Delivery& delivery, std::function<void()> then);
 

@@ -18,18 +18,18 @@ constexpr uint64_t pause_ms = 1000;  // after a failure
 
 void restore(Channel& channel, const std::shared_ptr<Delivery>& delivery, Buffer bytes) {
   delivery->unspill(std::move(bytes));
-  if (delivery->resume) delivery->resume(channel, delivery);
+  if (const StepContent* const held = delivery->awaited_step()) held->resume(channel, delivery);
 }
 
 }  // namespace
 
 void Spill::consider(const std::shared_ptr<Delivery>& delivery) {
-  const size_t bytes = delivery->spillable() != nullptr ? delivery->spillable()->size() : 0;
+  const size_t bytes = delivery->spillable_bytes();
   if (bytes < spilled_bytes_min ||
       (memory_.held_for_client_bytes() < spill_from_bytes && !memory_.spills_early()))
     return;
-  if (delivery->kind != DeliveryKind::deliver) return;
-  if (delivery->open || delivery->no_ack || host_.now_ms() < try_again_at_ms_) return;
+  if (delivery->kind() != DeliveryKind::deliver) return;
+  if (delivery->is_arriving() || delivery->no_ack() || host_.now_ms() < try_again_at_ms_) return;
   auto file = current_.lock();
   auto offset = file == nullptr ? std::nullopt : file->place(bytes);
   if (!offset) {
@@ -53,7 +53,7 @@ void Spill::written(const std::shared_ptr<Delivery>& delivery, const Result<void
   Channel* const channel = channels_.of(*delivery);
   if (channel == nullptr) return;
   if (outcome) {
-    delivery->spilled();
+    delivery->on_spill_written();
     return;
   }
   if (host_.now_ms() >= try_again_at_ms_)
@@ -67,17 +67,18 @@ void Spill::bring_back(const DeliveryQueue& queue) {
   size_t bytes = 0;
   for (const auto& delivery : queue) {
     if (!delivery->is(Delivery::State::spilled) || bytes >= ahead_bytes) return;
-    bytes += delivery->spilled_bytes;
+    bytes += delivery->spilled()->bytes;
     read(delivery);
   }
 }
 
 void Spill::read(const std::shared_ptr<Delivery>& delivery) {
   delivery->bring_back();
+  const stage::Spilled& spilled = *delivery->spilled();
   state_.shared.spill.thread.run(
       executor_.get(), Work::write,
-      [this, weak = std::weak_ptr(delivery), file = delivery->spilled_in, at = delivery->spilled_at,
-       count = delivery->spilled_bytes, executor = executor_]() mutable {
+      [this, weak = std::weak_ptr(delivery), file = spilled.file, at = spilled.offset, count = spilled.bytes,
+       executor = executor_]() mutable {
         executor->post([this, weak = std::move(weak), frames = file->read(at, count)]() mutable {
           auto alive = weak.lock();
           if (alive != nullptr && alive->is(Delivery::State::returning)) returned(alive, std::move(frames));

@@ -16,7 +16,7 @@ constexpr uint64_t report_interval_ms = 50;
 // The tag of the delivery that needs an ack and is on its way to the client, or 0.
 uint64_t arriving_job_tag(const Channel& channel) {
   if (!channel.deliveries.empty())
-    return channel.deliveries.front()->no_ack ? 0 : channel.deliveries.front()->tag;
+    return channel.deliveries.front()->no_ack() ? 0 : channel.deliveries.front()->tag();
   const bool has_begun = channel.out.is_half_out() || channel.out.stage == DeliveryAssembly::Stage::start;
   return has_begun && !channel.out.no_ack ? channel.out.tag : 0;
 }

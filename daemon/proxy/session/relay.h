@@ -4,8 +4,8 @@
 //
 //            client frames                              broker frames
 //  publish/  client_frames ─► publish_frames ─► jobs    broker_frames ─► contents ─► fetcher   deliver/
-//            publish_pump ─► methods                    delivery_pump ─► body_stream, undeliverable
-//            whole_publishes, publish_writer
+//            publish_pump ─► methods                    delivery_pump ─► body_stream, no_ack_ends
+//            whole_publishes, publish_writer            delivery_pump, no_ack_ends ─► undeliverable
 //   settle/  settler ─► replies, lost_workers; these and hung_workers ─► replacements ─► hops
 //    beside  copies, closing, republisher, tracker, proxy_acks, private_channel, the two writers
 //
@@ -135,15 +135,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   // Nothing more comes from the client: complete publishes stay, others are dropped; what no_ack consumers
   // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
-  // In each turn from then on, while the client's connection.close waits or it is gone: rules 19 and 22 of
-  // end/end_rules.h.
-  void end_no_ack_consumers();
-  bool awaits_no_ack_consumers() const { return awaits_no_ack_consumers_; }
-  // Rule 22: a session stays for these.
-  bool is_parking_unhanded_claims() const {
-    return undeliverable_.unhanded_claims() != 0 && parker_.is_parking_forgotten();
-  }
-  // Rule 21: nothing else keeps the relay from being settled.
+  // In each turn from then on, while the client's connection.close waits or it is gone.
+  void end_no_ack_consumers() { no_ack_ends_.await_ends(copies_awaited_until_ms_); }
+  const NoAckEnds& no_ack_ends() const { return no_ack_ends_; }
+  // Rule 21 of end/end_rules.h: nothing else keeps the relay from being settled.
   bool awaits_only_blocked_parks();
   // The client has its close-ok, so what the broker has sent ahead of an unread cancel-ok is parked too.
   void park_unread_no_ack();
@@ -154,7 +149,7 @@ class Relay final : private UpperHalf, private LowerHalf {
     left_deliveries_.requeue_unanswered(has_outcome);
   }
   // The connection is closed by bellhop: what no_ack consumers were not handed is parked.
-  void park_all_unhanded();
+  void park_all_unhanded() { no_ack_ends_.park_backlogs(); }
   // The same, and for all that the broker still sends them.
   void park_all_no_ack();
   // In place of those parks if the broker is gone, just before the close. Precondition: !is_half_out().
@@ -188,9 +183,9 @@ class Relay final : private UpperHalf, private LowerHalf {
   void end_consumers(Channel& channel, bool is_clients_doing) override {
     settler_.on_channel_end(channel, is_clients_doing);
   }
-  void park_unhanded(Channel& channel) override { undeliverable_.park_all_unhanded(channel); }
-  void park_claims_of(Channel& channel, std::string_view consumer_tag) override {
-    undeliverable_.park_claims_of(channel, consumer_tag);
+  void park_unhanded(Channel& channel) override { no_ack_ends_.park_backlog(channel); }
+  void on_cancel(Channel& channel, std::string_view consumer_tag) override {
+    no_ack_ends_.on_cancel(channel, consumer_tag);
   }
   void abandon_deliveries(Channel& channel) override;
   void recover(Channel& channel) override {
@@ -202,8 +197,6 @@ class Relay final : private UpperHalf, private LowerHalf {
   SessionState& state_;
   SessionHost& host_;
   uint64_t copies_awaited_until_ms_ = UINT64_MAX;  // from the end of the client's frames on
-  bool awaits_no_ack_consumers_ = false;
-  uint64_t unhanded_claims_seen_ = 0;
   SessionMemory& memory_;
   TransferSlots slots_;
   WaitAccount long_waits_{state_};
@@ -244,6 +237,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   BodyStream body_stream_;
   Parker parker_;
   Undeliverable undeliverable_;
+  NoAckEnds no_ack_ends_;
   DeliveryPump delivery_pump_;
   DeliveryFrames delivery_frames_;
   BrokerFrames broker_frames_;

@@ -472,28 +472,27 @@ void Hops::return_unroutable(Channel& channel, PublishJob& job, uint64_t client_
 // basic.return with the client's own publish: its exchange, key, headers and body.
 void Hops::hand_back(Channel& channel, Hop& hop, std::string_view exchange,
                      const Republisher::Outcome& outcome) {
-  auto delivery = std::make_shared<Delivery>();
-  delivery->channel = channel.id;
-  delivery->generation = channel.generation;
-  delivery->arrived_ms = state_.meter.now_ms;
-  delivery->kind = DeliveryKind::returned;
-  delivery->no_ack = true;
-  delivery->client_tag = hop.confirm.tag;
   if (hop.confirm.tag != 0) channel.confirms.await_return(hop.confirm.tag);
-  Buffer method;
-  proto::put_return(method, channel.id, {outcome.code, outcome.text, exchange, hop.routing_key});
+  Buffer frames;
+  proto::put_return(frames, channel.id, {outcome.code, outcome.text, exchange, hop.routing_key});
+  DeliveryContent content;
   // A hop without a body may have sent its input's claim on.
   if (const auto& claim = hop.stored.claim(); claim && hop.size_bytes != 0) {
-    delivery->method.assign(method.begin() + proto::frame_head_bytes, method.end() - 1);
-    put(delivery->header, proto::whole_frame(hop.header_frame).payload);
-    delivery->key = claim->key;
-    delivery->take_returned(std::move(hop.stored), outcome.no_queue_has_it);
+    ClaimContent& returned = content.emplace<ClaimContent>();
+    put(returned.message.method, proto::whole_frame(frames).payload);
+    put(returned.message.header, proto::whole_frame(hop.header_frame).payload);
+    returned.key = claim->key;
+    returned.take_returned(std::move(hop.stored), outcome.no_queue_has_it);
   } else {
-    delivery->frames = std::move(method);
-    put(delivery->frames, hop.header_frame);
-    proto::put_body_frames(delivery->frames, channel.id, hop.body, state_.frame_bytes_max);
+    put(frames, hop.header_frame);
+    proto::put_body_frames(frames, channel.id, hop.body, state_.frame_bytes_max);
+    content = RelayedContent{std::move(frames)};
   }
-  lower_.hand_back(channel, std::move(delivery));
+  lower_.hand_back(
+      channel, std::make_shared<Delivery>(
+                   DeliverySource{channel.id, channel.generation, state_.meter.now_ms},
+                   Settlement{.kind = DeliveryKind::returned, .no_ack = true, .client_tag = hop.confirm.tag},
+                   std::move(content)));
 }
 
 }  // namespace bellhop

@@ -23,23 +23,26 @@ void add_upload_wait(WaitAccount& account, const Channel& channel) {
   account.note_channel(subject, channel.id);
 }
 
+bool is_shown_as_held(const DeliveryQueue::Entry& delivery) {
+  return delivery->hold() != nullptr && delivery->hold()->shown.held.is_active();
+}
+
 void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
-  if (queue.empty() || !queue.front()->held.is_active()) return;
+  if (queue.empty() || !is_shown_as_held(queue.front())) return;
   const Delivery& held = *queue.front();
+  const Hold& hold = *held.hold();
   // Several stores may have been asked. The reason names the one that failed.
-  const Awaited::Kind awaited = !held.unknown_step.empty() ? Awaited::Kind::step
-                                : held.lacks_identity      ? Awaited::Kind::identity
-                                                           : Awaited::Kind::store;
+  const Awaited::Kind awaited = held.awaited_step() != nullptr ? Awaited::Kind::step
+                                : hold.lacks_identity          ? Awaited::Kind::identity
+                                                               : Awaited::Kind::store;
   const uint64_t count = queue.size() - queue.notices();
-  const auto is_held = [](const DeliveryQueue::Entry& each) { return each->held.is_active(); };
-  const uint64_t behind = account.is_long(held.waits_since_ms)
-                              ? count - static_cast<uint64_t>(std::ranges::count_if(queue, is_held))
+  const uint64_t behind = account.is_long(hold.shown.since_ms)
+                              ? count - static_cast<uint64_t>(std::ranges::count_if(queue, is_shown_as_held))
                               : 0;
-  const WaitSubject subject{WaitKind::delivery, held.queue, {awaited}};
-  account.add(subject, held.waits_since_ms, count, held.unavailable, behind);
-  account.note_channel(subject, held.channel);
-  if (awaited == Awaited::Kind::store)
-    account.note_store(subject, held.store != nullptr ? held.store->name() : held.named_store);
+  const WaitSubject subject{WaitKind::delivery, held.queue(), {awaited}};
+  account.add(subject, hold.shown.since_ms, count, hold.unavailable, behind);
+  account.note_channel(subject, held.channel());
+  if (awaited == Awaited::Kind::store) account.note_store(subject, held.claim()->store_name());
 }
 
 }  // namespace

@@ -39,7 +39,7 @@ TEST_CASE("a channel that is handed out is active until the turn ends", "[channe
   channels.end_turn();
   CHECK(members_of(channels, ChannelGroup::with_inputs).empty());
 
-  for (Channel& channel : channels.visit(ChannelGroup::all, 65)) channel.parks_late_deliveries = true;
+  for (Channel& channel : channels.visit(ChannelGroup::all, 65)) channel.confirm = true;
   CHECK(members_of(channels, ChannelGroup::active) == Ids{65, 128, 65534});
 }
 

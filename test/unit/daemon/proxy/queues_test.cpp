@@ -15,10 +15,16 @@ struct Memory {
   SessionMemory session{budget, held_for_clients, copies};
 };
 
-std::shared_ptr<Delivery> delivery_of(std::string_view frames, DeliveryKind kind = DeliveryKind::deliver) {
-  auto delivery = std::make_shared<Delivery>();
-  delivery->kind = kind;
-  put(delivery->frames, as_bytes(frames));
+std::shared_ptr<Delivery> arriving_delivery_of(std::string_view frames) {
+  auto delivery = std::make_shared<Delivery>(DeliverySource{}, Settlement{},
+                                             RelayedContent{{}, false, stage::Arriving{}});
+  put(delivery->arriving_frames(), as_bytes(frames));
+  return delivery;
+}
+
+std::shared_ptr<Delivery> delivery_of(std::string_view frames) {
+  auto delivery = arriving_delivery_of(frames);
+  delivery->end_arrival();
   return delivery;
 }
 
@@ -27,11 +33,11 @@ std::shared_ptr<Delivery> delivery_of(std::string_view frames, DeliveryKind kind
 TEST_CASE("a delivery counts as held while it is queued, with all that it grows to", "[session]") {
   Memory memory;
   DeliveryQueue queue(memory.session);
-  auto first = delivery_of("12345"), second = delivery_of("1");
+  auto first = delivery_of("12345"), second = arriving_delivery_of("1");
   queue.push(first);
   queue.push(second);
-  put(second->frames, as_bytes("234"));
-  second->grow();
+  put(second->arriving_frames(), as_bytes("234"));
+  second->recount();
   CHECK(memory.session.held_for_client_bytes() == first->held_bytes() + second->held_bytes());
   queue.pop_front();
   CHECK(memory.session.held_for_client_bytes() == second->held_bytes());
@@ -46,12 +52,13 @@ TEST_CASE("what is taken out of a delivery queue leaves the others in their orde
   Memory memory;
   DeliveryQueue queue(memory.session);
   for (const char* each : {"a", "b", "c", "d"}) queue.push(delivery_of(each));
-  const auto taken = queue.take_out_if(
-      [](const auto& delivery) { return delivery->frames[0] == 'a' || delivery->frames[0] == 'c'; });
+  const auto taken = queue.take_out_if([](const auto& delivery) {
+    return delivery->relayed()->frames[0] == 'a' || delivery->relayed()->frames[0] == 'c';
+  });
   CHECK(taken.size() == 2);
   CHECK(queue.size() == 2);
-  CHECK(as_text(queue.front()->frames) == "b");
-  CHECK(as_text(queue.back()->frames) == "d");
+  CHECK(as_text(queue.front()->relayed()->frames) == "b");
+  CHECK(as_text(queue.back()->relayed()->frames) == "d");
   CHECK(memory.session.leases(MemoryUse::delivery) == 2);
 }
 
@@ -61,7 +68,7 @@ TEST_CASE("a delivery queue knows how many consumers' ends stand in it", "[sessi
   queue.push(delivery_of("a"));
   queue.push_frames(1, 1, DeliveryKind::notice, as_bytes("cancel-ok"), "c");
   CHECK(queue.notices() == 1);
-  CHECK(queue.back()->consumer_tag == "c");
+  CHECK(queue.back()->consumer_tag() == "c");
   queue.clear();
   CHECK(queue.notices() == 0);
   CHECK(memory.session.held_bytes() == 0);
@@ -70,15 +77,16 @@ TEST_CASE("a delivery queue knows how many consumers' ends stand in it", "[sessi
 TEST_CASE("a spilled delivery takes memory until its frames are in the file", "[session]") {
   Memory memory;
   DeliveryQueue queue(memory.session);
-  auto delivery = delivery_of(std::string(1000, 'x'));
+  auto delivery =
+      delivery_of(as_text(test::body_frame(1, std::string(1000 - proto::frame_overhead_bytes, 'x'))));
   queue.push(delivery);
   const uint64_t before = memory.session.held_bytes();
   const Buffer frames = delivery->spill(nullptr, 0);
   CHECK(memory.session.held_bytes() == before);
-  delivery->spilled();
+  delivery->on_spill_written();
   CHECK(memory.session.held_bytes() == before - 1000);
   delivery->bring_back();
-  delivery->make_plain(frames);
+  delivery->unspill(frames);
   CHECK(memory.session.held_bytes() == before);
 }
 

@@ -1,4 +1,4 @@
-// A client closes while the broker still delivers to its no_ack consumer: rules 19 and 22 of end/end_rules.h.
+// A client closes while the broker still delivers to its no_ack consumer: rules 2 and 3 of no_ack_ends.h.
 #include "test/unit/daemon/proxy/claims.h"
 
 namespace bellhop::test {
