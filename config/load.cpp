@@ -148,7 +148,7 @@ Loaded load_text(std::string_view yaml, const std::string& name, Leniency lenien
 Loaded load_file(const std::string& path, Leniency leniency) {
   const Result<std::string> text = read_file(path, yaml_file_bytes_max);
   if (text) {
-    struct stat info {};
+    struct stat info{};
     Loaded out =
         load(text.value(), path, leniency, ::stat(path.c_str(), &info) == 0 && (info.st_mode & S_IROTH) != 0);
     out.files.push_back(path);

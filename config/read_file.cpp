@@ -40,7 +40,7 @@ Result<std::string> read_file(const std::string& path, size_t bytes_max) {
     int fd;
     ~Closer() { ::close(fd); }
   } const closer{fd};
-  struct stat info {};
+  struct stat info{};
   if (::fstat(fd, &info) != 0) return unreadable(path);
   if (S_ISDIR(info.st_mode)) return Error{"cannot be read: Is a directory"};
   // A pipe or a device may never end, or never begin.

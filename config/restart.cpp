@@ -24,7 +24,7 @@ struct RestartCheck {
 
   // Entries are paired by their position. `Kind` is an alternative of Listen.
   template <typename Kind, typename Value>
-  void check_listeners(Value Kind::*member) {
+  void check_listeners(Value Kind::* member) {
     const auto is_same = [member](const Listen& one, const Listen& other) {
       if (one.index() != other.index()) return false;
       return !std::holds_alternative<Kind>(one) ||
@@ -57,7 +57,7 @@ struct RestartCheck {
     check_stores_of<Kind>([](const Store&, const Store&) { return false; });
   }
   template <typename Kind, typename Value, typename KindOrBase>
-  void check_stores(Value KindOrBase::*member) {
+  void check_stores(Value KindOrBase::* member) {
     check_stores_of<Kind>([member](const Store& one, const Store& other) {
       return std::get<Kind>(one.kind).*member != std::get<Kind>(other.kind).*member;
     });

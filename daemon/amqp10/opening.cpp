@@ -86,7 +86,7 @@ bool Opening::step() {
   }
   Composite performative;
   const auto decoded = split.status == proto::Split::error ? Result<Bytes>(Error{split.problem})
-                       : split.frame.body.empty()          ? Bytes{}
+                       : split.frame.body.empty() ? Bytes{}
                                                   : v1::decode_performative(split.frame, performative);
   if (!decoded) {
     const std::string text =

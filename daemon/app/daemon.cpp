@@ -144,8 +144,8 @@ Result<void> Daemon::open_loop() {
   mailbox_ = mailbox.value();
   sessions_ = std::make_unique<Sessions>(&loop_, shared_, mailbox_);
   // Before there is a socket that a signal could leave behind.
-  auto signals = Signals::watch(
-      &loop_, [this] { drain(); }, [this] { stop_now(); }, [this] { reloader_->request(); });
+  auto signals =
+      Signals::watch(&loop_, [this] { drain(); }, [this] { stop_now(); }, [this] { reloader_->request(); });
   if (!signals) return Error{signals.error()};
   signals_ = std::move(signals.value());
   return {};

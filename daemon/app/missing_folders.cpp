@@ -21,7 +21,7 @@ using config::quoted;
 
 // Empty: it is there.
 std::string what_is_wrong(const std::string& folder) {
-  struct stat info {};
+  struct stat info{};
   if (::stat(folder.c_str(), &info) != 0)
     return errno == ENOENT ? "is not there" : std::string("cannot be looked at: ") + std::strerror(errno);
   return S_ISDIR(info.st_mode) ? "" : "is not a folder";

@@ -8,7 +8,7 @@ namespace bellhop {
 namespace {
 
 bool is_replaced_outside_mount(const std::string& path) {
-  struct statx info {};
+  struct statx info{};
   if (::statx(AT_FDCWD, path.c_str(), 0, STATX_NLINK, &info) != 0) return false;
   if ((info.stx_mask & STATX_NLINK) == 0 || info.stx_nlink != 0) return false;
   // Linux before 5.8 does not say whether a file is a mount's root.

@@ -38,7 +38,7 @@ std::vector<std::string> spool_warnings(const config::Config& config) {
   if (!config.spool) return {};
   std::vector<std::string> out;
   const std::string folder = "spool: " + config::quoted(config.spool->path);
-  struct statfs info {};
+  struct statfs info{};
   int result = ::statfs(config.spool->path.c_str(), &info);
   if (result != 0 && errno == ENOENT) {
     const std::string parent = std::filesystem::path(config.spool->path).parent_path();

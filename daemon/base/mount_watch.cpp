@@ -42,7 +42,7 @@ MountWatch::Listing::Listing(const std::string& path) {
       const std::chrono::milliseconds pause(silent_after_ms() / 10 + 1);
       while (ended.wait_for(pause) != std::future_status::ready) {
         // Unlike stat, statvfs takes no lock on the directory, and the kernel caches no answer.
-        struct statvfs disk {};
+        struct statvfs disk{};
         if (::statvfs(watch->path_.c_str(), &disk) == 0) watch->answered_at_ = Clock::now();
       }
     }).detach();

@@ -24,7 +24,7 @@ ScratchAccounts scratch_accounts;
 bool scratch_disk_holds(uint64_t upload_bytes, uint64_t growing_bytes) {
   constexpr uint64_t margin_bytes = uint64_t{1} << 20;  // for begun blocks, and for encryption's tags
   const uint64_t written_before = ScratchRoom::written_bytes;
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (upload_bytes > upload_scratch_bytes_max || statvfs(scratch_folder().c_str(), &disk) != 0) return false;
   const uint64_t written = std::min(written_before, ScratchRoom::written_bytes.load());
   const uint64_t needed_bytes = std::min(upload_bytes - std::min(upload_bytes, written), growing_bytes);

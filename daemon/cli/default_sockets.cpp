@@ -31,7 +31,7 @@ std::string personal_folder() {
 
 // In /tmp anybody could have made it first, to get this user's messages.
 bool is_own_folder(const std::string& folder) {
-  struct stat status {};
+  struct stat status{};
   return ::lstat(folder.c_str(), &status) == 0 && S_ISDIR(status.st_mode) && status.st_uid == ::geteuid() &&
          (status.st_mode & (S_IWGRP | S_IWOTH)) == 0;
 }

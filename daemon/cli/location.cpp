@@ -59,7 +59,7 @@ Result<std::string> admin_socket_at(const std::string& socket, uint64_t within_m
 
 Result<std::string> client_socket_at(const std::string& socket) {
   // Only its owner may open an admin socket, so the usual client socket needs no question.
-  struct stat status {};
+  struct stat status{};
   if (::stat(socket.c_str(), &status) != 0 || (status.st_mode & (S_IRWXG | S_IRWXO)) != 0) return socket;
   auto paths = ask_paths(socket, paths_ms_max);
   if (!paths || paths.value()["asked"] != "admin_socket") return socket;
@@ -104,7 +104,7 @@ FoundConfig config_of_running(const std::string& socket) {
                "BELLHOP_CONFIG_YAML, for this command"};
 }
 
-Result<std::string> socket_in_config(const Location& location, std::string config::Sockets::*which,
+Result<std::string> socket_in_config(const Location& location, std::string config::Sockets::* which,
                                      const char* default_name, const char* advice) {
   const std::string fallback = default_socket_to_ask(default_name);
   const FoundConfig source = find_config(location);

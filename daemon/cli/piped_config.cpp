@@ -33,7 +33,7 @@ Result<config::Source> read_to_end(int fd, const std::string& name) {
 Result<config::Source> read_if_piped(const config::Source& source) {
   if (source.text) return source;
   if (source.name == "-" || source.name == "/dev/stdin") return read_to_end(STDIN_FILENO, "<stdin>");
-  struct stat status {};
+  struct stat status{};
   if (::stat(source.name.c_str(), &status) != 0 || !S_ISFIFO(status.st_mode)) return source;
   const FileDescriptor pipe(::open(source.name.c_str(), O_RDONLY | O_CLOEXEC));
   if (!pipe.is_open()) return Error{source.name + ": cannot be read: " + errno_text(errno)};

@@ -28,7 +28,7 @@ static_assert(multi_quick_exit == CURLMOPT_QUICK_EXIT);
 
 // 0: it is no open socket.
 ino_t socket_inode(int fd) {
-  struct stat status {};
+  struct stat status{};
   return ::fstat(fd, &status) == 0 && S_ISSOCK(status.st_mode) ? status.st_ino : 0;
 }
 }  // namespace

@@ -86,7 +86,7 @@ bool serves(const BoundAddress& bound, const config::Listen& entry) {
 
 // What the configuration says of the file, and whoever made the socket did otherwise: told, not changed.
 void warn_of_file(const config::UnixListen& entry) {
-  struct stat found {};
+  struct stat found{};
   if (::lstat(entry.path.c_str(), &found) != 0) {
     log_warn("inherited socket has no file: nobody can connect to it by its path; restart the .socket unit",
              {{"path", entry.path}, {"reason", std::strerror(errno)}});
@@ -120,8 +120,7 @@ void warn_of_file(const config::UnixListen& entry) {
 bool is_same_socket_path(const std::string& bound, const std::string& configured) {
   if (bound == configured) return true;
   const auto name_of = [](const std::string& path) { return path.substr(path.rfind('/') + 1); };
-  struct stat one {
-  }, other{};
+  struct stat one{}, other{};
   return name_of(bound) == name_of(configured) && ::stat(folder_of(bound).c_str(), &one) == 0 &&
          ::stat(folder_of(configured).c_str(), &other) == 0 && one.st_dev == other.st_dev &&
          one.st_ino == other.st_ino;

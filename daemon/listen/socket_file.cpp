@@ -50,7 +50,7 @@ Result<sockaddr_un> unix_address(const std::string& path) {
 // A socket file that nobody listens on is a leftover of a process that was killed: it is removed. Everything
 // else that is in the way stays.
 Result<void> clear_the_way(const std::string& path, const sockaddr_un& address) {
-  struct stat found {};
+  struct stat found{};
   if (::lstat(path.c_str(), &found) != 0) {
     if (errno == ENOENT) return {};
     return unix_failure(path);
@@ -96,7 +96,7 @@ Result<SocketFile::Made> SocketFile::make(const config::UnixListen& listen, int 
   if (bound != 0)
     return Error{"listen: unix: " + path + ": cannot bind: " + errno_text(bind_error) +
                  bind_advice(bind_error)};
-  struct stat made {};
+  struct stat made{};
   if (::lstat(path.c_str(), &made) != 0) return unix_failure(path);
   SocketFile file(path, made.st_dev, made.st_ino);
 
@@ -121,7 +121,7 @@ Result<SocketFile::Made> SocketFile::make(const config::UnixListen& listen, int 
 }
 
 void SocketFile::remove() const {
-  struct stat found {};
+  struct stat found{};
   if (::lstat(path_.c_str(), &found) == 0 && S_ISSOCK(found.st_mode) && found.st_dev == device_ &&
       found.st_ino == inode_)
     ::unlink(path_.c_str());

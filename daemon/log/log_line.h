@@ -29,9 +29,8 @@ class LogField {
     }
   }
   template <typename Text>
-  requires std::convertible_to<const Text&, std::string_view> LogField(std::string_view name,
-                                                                       const Text& value)
-      : name_(name), kind_(Kind::text), text_(value) {}
+    requires std::convertible_to<const Text&, std::string_view>
+  LogField(std::string_view name, const Text& value) : name_(name), kind_(Kind::text), text_(value) {}
 
   std::string_view name() const { return name_; }
   Kind kind() const { return kind_; }

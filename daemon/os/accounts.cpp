@@ -20,7 +20,7 @@ constexpr size_t space_bytes_min = 1024, space_bytes_max = 1 << 20;  // a large 
 // Calls a reentrant lookup with as much space as the answer needs. Returns `field` of the entry. Without one,
 // `error` is 0, or why the host cannot say.
 template <typename Value, typename Entry, typename Field, typename Lookup>
-std::optional<Value> look_up(int& error, Field Entry::*field, Lookup lookup) {
+std::optional<Value> look_up(int& error, Field Entry::* field, Lookup lookup) {
   for (size_t bytes = space_bytes_min; bytes <= space_bytes_max; bytes *= 2) {
     std::vector<char> space(bytes);
     Entry entry{}, *found = nullptr;

@@ -41,10 +41,10 @@ bool keeps_own_user() {
 }
 
 std::optional<FileOwner> other_user_of(int folder_fd, const char* sidecars_file) {
-  struct stat folder {};
+  struct stat folder{};
   if (::geteuid() != 0 || ::fstat(folder_fd, &folder) != 0) return std::nullopt;
   // The file also shows which group the sidecar's new files get.
-  struct stat file {};
+  struct stat file{};
   if (::fstatat(folder_fd, sidecars_file, &file, AT_SYMLINK_NOFOLLOW) == 0 && file.st_uid != 0 &&
       (folder.st_uid == 0 || folder.st_uid == file.st_uid))
     return FileOwner{file.st_uid, file.st_gid, folder.st_gid};

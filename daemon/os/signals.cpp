@@ -48,8 +48,7 @@ void Signals::ignore_all() {
     for (const int number : watched) {
       auto* const handle = new uv_signal_t;
       uv_signal_init(loop, handle);
-      uv_signal_start(
-          handle, [](uv_signal_t*, int) {}, number);
+      uv_signal_start(handle, [](uv_signal_t*, int) {}, number);
     }
   }
   close();

@@ -75,8 +75,7 @@ Result<void> add_records(EventSource& events, NamedRuns& named) {
     std::vector<proto::RunEvent>& own = events_of[event.run];
     if (own.size() < RunTable::run_events_max) own.push_back(std::move(event));
   };
-  auto read = events.read(
-      {}, [&events_of](std::string_view run) { return events_of.contains(run); }, add);
+  auto read = events.read({}, [&events_of](std::string_view run) { return events_of.contains(run); }, add);
   for (auto& [run, own] : events_of) {
     if (!own.empty()) named.records.emplace(run, record_of(std::move(own)));
   }

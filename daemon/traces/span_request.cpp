@@ -28,8 +28,7 @@ std::string collector_words(const RemoteAnswer& answer, const std::map<std::stri
   for (const auto& [name, value] : headers) secrets.push_back(value.substr(value.rfind(' ') + 1));
   std::string text = without_secrets(proto::collector_error_of(answer.body), secrets);
   text.resize(std::min(text.size(), words_bytes_max));
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return c < ' ' || c > '~'; }, ' ');
+  std::ranges::replace_if(text, [](unsigned char c) { return c < ' ' || c > '~'; }, ' ');
   return text.empty() ? text : "; it says: " + text;
 }
 

@@ -37,8 +37,7 @@ class TestLoop {
   template <typename Condition>
   bool run_until(Condition holds, int timeout_ms = 60000) {
     const auto give_up = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
-    uv_timer_start(
-        &tick_, [](uv_timer_t*) {}, 2, 2);
+    uv_timer_start(&tick_, [](uv_timer_t*) {}, 2, 2);
     bool held = holds();
     while (!held && std::chrono::steady_clock::now() < give_up) {
       uv_run(&loop_, UV_RUN_ONCE);

@@ -32,8 +32,8 @@ bool is_mounted_from_elsewhere(std::string_view folder) {
 }  // namespace
 
 bool may_be_bare_mount_point(const std::string& directory) {
-  struct stat own {};
-  struct stat root {};
+  struct stat own{};
+  struct stat root{};
   if (::stat(directory.c_str(), &own) != 0 || ::stat("/", &root) != 0 || own.st_dev != root.st_dev)
     return false;
   std::string own_folders = ".:/tmp";

@@ -24,7 +24,7 @@ bool is_trouble(int error) {
 }
 
 bool is_network_mount(int fd) {
-  struct statfs status {};
+  struct statfs status{};
   if (fstatfs(fd, &status) != 0) return false;
   const auto type = static_cast<uint32_t>(status.f_type);
   return type == NFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC || type == CIFS_SUPER_MAGIC;

@@ -51,7 +51,7 @@ void DirectoryId::write_if_missing(const StoreDirectory& directory) {
       openat(directory.fd(), marker_name, O_WRONLY | O_APPEND | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   if (!marker.is_open()) return;
   (void)flock(marker.get(), LOCK_EX);
-  struct stat status {};
+  struct stat status{};
   if (fstat(marker.get(), &status) == 0 && S_ISREG(status.st_mode) && status.st_nlink == 1 &&
       status.st_size == 0) {
     const std::string uuid = plain_uuid();

@@ -80,7 +80,7 @@ Result<FailureRecordsByObject> read_failure_records(const StoreDirectory& direct
     records.names.emplace_back(entry->d_name);
     records.is_kept = records.is_kept || is_failed;
     if (is_failed) continue;
-    struct stat status {};
+    struct stat status{};
     const bool is_dated = fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0;
     records.replayed_at = is_dated ? status.st_mtime : ::time(nullptr);
   }

@@ -63,8 +63,7 @@ std::string unfinished_name(const std::string& key) {
   std::array<char, HOST_NAME_MAX + 1> host{};
   gethostname(host.data(), host.size() - 1);
   std::string shown(host.data());
-  std::replace_if(
-      shown.begin(), shown.end(), [](char c) { return !is_host_character(c); }, '_');
+  std::replace_if(shown.begin(), shown.end(), [](char c) { return !is_host_character(c); }, '_');
   return fmt::format("{}{}.{}.{}", unfinished_prefix, shown, getpid(), key);
 }
 

@@ -26,7 +26,7 @@ ReadDiskSpace disk_space_of(StorePlace place) {
   return [place = std::move(place)]() -> std::optional<DiskSpace> {
     const MountWatch::Call call(MountWatch::of(place.path).get());
     const auto directory = StoreDirectory::open_marked(place);
-    struct statvfs disk {};
+    struct statvfs disk{};
     if (!directory || fstatvfs(directory.value().fd(), &disk) != 0) return {};
     const uint64_t size_bytes = (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize;
     if (size_bytes == 0) return {};
@@ -119,7 +119,7 @@ Result<std::unique_ptr<StoreBackend>> FilesystemDriver::open(StoreUse use) const
     const auto is_file = MountWatch::of(files_.path)
                              ->ask(
                                  [path = files_.path] {
-                                   struct stat status {};
+                                   struct stat status{};
                                    return ::stat(path.c_str(), &status) == 0 && !S_ISDIR(status.st_mode);
                                  },
                                  FilesystemStore::slow_start_ms);
@@ -191,7 +191,7 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
 // Unlike stat, statvfs is never answered from a network mount's cache.
 Result<void> FilesystemDriver::check_mount() const {
   return unless_silent([path = files_.path] {
-    struct statvfs disk {};
+    struct statvfs disk{};
     (void)statvfs(path.c_str(), &disk);
     return Result<void>();
   });

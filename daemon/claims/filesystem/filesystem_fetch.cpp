@@ -177,7 +177,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   }
 
   std::optional<FetchFailure> verify_end(const std::string& xxh128) {
-    struct stat after {};
+    struct stat after{};
     if (fstat(file_->get(), &after) != 0) return failed(Kind::unavailable, "fstat: " + errno_text(errno));
     if (!is_same_file(before_, after))
       return failed(Kind::unavailable, "somebody wrote to the object while it was read");
@@ -203,7 +203,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     if (error == ENXIO) return failed(Kind::corrupt, "not a regular file");
     std::string why = fmt::format("claim {}: store '{}' is unavailable: open: {}", request_.shown_key(),
                                   place.name, errno_text(error));
-    struct stat status {};
+    struct stat status{};
     if (error == EACCES) {
       if (fstatat(directory.fd(), request_.key.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0) {
         why += fmt::format(": the object belongs to {}; bellhop runs as uid {}", owner_and_mode(status),
@@ -234,7 +234,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   bool may_wait_ = true;  // false on `reading_cached`
 
   std::shared_ptr<FileDescriptor> file_;
-  struct stat before_ {};  // before its first byte was read
+  struct stat before_{};  // before its first byte was read
   uint64_t size_bytes_ = 0, offset_ = 0;
   PayloadHash hash_;
   std::shared_ptr<Buffer> kept_;  // a small payload

@@ -26,7 +26,7 @@ Result<Piece> copy_piece(int fd, uint64_t offset, size_t count) {
 }
 
 bool is_untouched(int fd, const struct stat& verified) {
-  struct stat now {};
+  struct stat now{};
   return fstat(fd, &now) == 0 && is_same_file(verified, now);
 }
 
@@ -35,7 +35,7 @@ bool is_untouched(int fd, const struct stat& verified) {
 Result<void> verify_again(int fd, const struct stat& verified, const std::string& xxh128) {
   constexpr uint64_t step_bytes = uint64_t{256} << 10;
   const Error written{"somebody wrote to the object after it was verified"};
-  struct stat now {};
+  struct stat now{};
   if (fstat(fd, &now) != 0) return Error{"fstat: " + errno_text(errno)};
   if (xxh128.empty() || !seems_same_file(verified, now)) return written;
   PayloadHash hash;

@@ -42,7 +42,7 @@ ObjectLook stat_file(FilesystemCore& core, const std::string& key) {
   using enum ObjectLook::Kind;
   const auto directory = StoreDirectory::open(place);
   if (!directory) return {unavailable, directory.error()};
-  struct stat status {};
+  struct stat status{};
   const auto look = [&] {
     return fstatat(directory.value().fd(), key.c_str(), &status, AT_SYMLINK_NOFOLLOW) == 0 ? 0 : errno;
   };
@@ -64,7 +64,7 @@ ObjectLook stat_file(FilesystemCore& core, const std::string& key) {
 
 void prepare_directory(FilesystemCore& core, bool is_new) {
   const StorePlace& place = core.place;
-  struct stat status {};
+  struct stat status{};
   const auto directory = StoreDirectory::open(place);
   if (!directory) {
     log_warn("store is not there: until it is bellhop nacks publishes that need it, and holds deliveries",

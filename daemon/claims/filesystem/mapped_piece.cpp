@@ -41,7 +41,7 @@ struct Mapping {
 }  // namespace
 
 bool is_local(int fd) {
-  struct statfs status {};
+  struct statfs status{};
   return fstatfs(fd, &status) == 0 && std::find(std::begin(local), std::end(local),
                                                 static_cast<uint32_t>(status.f_type)) != std::end(local);
 }
@@ -84,7 +84,7 @@ std::optional<Piece> map_piece(const std::shared_ptr<FileDescriptor>& file, uint
   auto mapping = std::make_shared<Mapping>(file, at, size_bytes);
   if (populate && madvise(at, size_bytes, populate_read) != 0) return {};
   // Behind a file's end the last page is zeros, and those are not the file's.
-  struct stat status {};
+  struct stat status{};
   if (fstat(fd, &status) != 0 || static_cast<uint64_t>(status.st_size) < offset + count) return {};
   // sendfile would read ahead in a file that is not cached, on the thread that sends.
   return Piece{

@@ -28,7 +28,7 @@ bool renew_in_place(const StorePlace& place, const StoreDirectory& directory, co
                     const std::string& text) {
   const FileDescriptor file(
       openat(directory.fd(), name.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   // Through a hard link it would overwrite another file of bellhop's.
   if (!file.is_open() || fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_nlink != 1)
     return false;
@@ -108,7 +108,7 @@ std::vector<RetentionRecord> read_retention_records(const StoreDirectory& direct
   for (const std::string& name : names) {
     const std::string_view length = std::string_view(name).substr(record_prefix.size());
     const auto length_s = whole_number<uint32_t>(length);
-    struct stat status {};
+    struct stat status{};
     if (fstatat(directory.fd(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return {unreadable};
     if ((!length_s && length != endless) || !S_ISREG(status.st_mode) ||
         status.st_size > off_t{record_bytes_max}) {

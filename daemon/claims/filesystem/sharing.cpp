@@ -16,7 +16,7 @@ namespace {
 
 struct PayloadSample {
   size_t tried = 0, denied = 0;
-  struct stat last_denied {};
+  struct stat last_denied{};
 };
 
 PayloadSample open_payloads_of_others(const StoreDirectory& directory, uid_t own) {
@@ -27,7 +27,7 @@ PayloadSample open_payloads_of_others(const StoreDirectory& directory, uid_t own
     const dirent* const entry = readdir(entries.get());
     if (entry == nullptr) break;
     MountWatch::note_progress();
-    struct stat status {};
+    struct stat status{};
     if (kind_of_file(entry->d_name) != FileKind::object ||
         fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
         !S_ISREG(status.st_mode) || status.st_uid == own)
@@ -54,7 +54,7 @@ std::string find_sharing_problem(const StorePlace& place, const std::string& own
   const auto directory = StoreDirectory::open(place);
   if (!directory) return {};
   // A mount or a setgid directory may give files another owner than the process.
-  struct stat own {};
+  struct stat own{};
   if (fstatat(directory.value().fd(), own_key.c_str(), &own, AT_SYMLINK_NOFOLLOW) != 0) {
     own.st_uid = geteuid();
     own.st_gid = getegid();
@@ -65,7 +65,7 @@ std::string find_sharing_problem(const StorePlace& place, const std::string& own
                        sample.denied, sample.tried, owner_and_mode(sample.last_denied));
   // The marker has the group that its sidecar's payloads get without `group`. An empty one was made by hand,
   // and root is more often an operator than a sidecar.
-  struct stat marker {};
+  struct stat marker{};
   if (place.group || ((place.mode | own.st_mode) & S_IROTH) != 0 || geteuid() == 0 ||
       fstatat(directory.value().fd(), marker_name, &marker, AT_SYMLINK_NOFOLLOW) != 0 ||
       marker.st_size == 0 || marker.st_uid == own.st_uid || marker.st_gid == own.st_gid)

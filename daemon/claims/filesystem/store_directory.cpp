@@ -31,7 +31,7 @@ Result<StoreDirectory> StoreDirectory::open(const StorePlace& place, int access)
   FileDescriptor fd(::open(place.path.c_str(), access | O_DIRECTORY | O_CLOEXEC));
   if (fd.is_open()) return StoreDirectory(std::move(fd));
   const int error = errno;
-  struct stat status {};
+  struct stat status{};
   if (error == EACCES && ::stat(place.path.c_str(), &status) == 0) {
     return unavailable(place, fmt::format("{}: {}: it belongs to {}; bellhop runs as uid {}", place.path,
                                           errno_text(error), owner_and_mode(status), geteuid()));
@@ -54,13 +54,13 @@ bool gets_marker(const StorePlace& place) {
 StoreDirectory::StoreDirectory(FileDescriptor fd) : fd_(std::move(fd)) {
 #ifdef STATX_INO  // musl has no statx before 1.2.5
   // fstat would ask a network mount's server for the times.
-  struct statx known {};
+  struct statx known{};
   if (statx(fd_.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &known) == 0) {
     identity_ = {makedev(known.stx_dev_major, known.stx_dev_minor), known.stx_ino};
     return;
   }
 #endif
-  struct stat status {};
+  struct stat status{};
   if (fstat(fd_.get(), &status) == 0) identity_ = {status.st_dev, status.st_ino};
 }
 
@@ -69,7 +69,7 @@ bool StoreDirectory::is_same_as(const StoreDirectory& other) const {
 }
 
 bool StoreDirectory::has_marker() const {
-  struct stat status {};
+  struct stat status{};
   return fstatat(fd(), marker_name, &status, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
@@ -140,7 +140,7 @@ size_t sweep_unfinished(const StoreDirectory& directory) {
   while (const dirent* entry = readdir(entries.get())) {
     MountWatch::note_progress();
     if (!is_unfinished_name(entry->d_name)) continue;
-    struct stat status {};
+    struct stat status{};
     if (fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;
     if (!S_ISREG(status.st_mode) || now - status.st_mtime < unfinished_age_max_s) continue;
     if (unlinkat(directory.fd(), entry->d_name, 0) == 0) ++removed;

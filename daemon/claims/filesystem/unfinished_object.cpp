@@ -46,7 +46,7 @@ Result<UnfinishedObject> UnfinishedObject::create(const StorePlace& place, Uploa
     return UnfinishedObject(place, key, std::move(opened.value()), std::move(file), std::move(name));
   const int error = errno;
   directory.has_failed = true;
-  struct stat status {};
+  struct stat status{};
   const std::string whose = error == EACCES && fstat(directory.fd(), &status) == 0
                                 ? ": it belongs to " + owner_and_mode(status)
                                 : "";
@@ -143,7 +143,7 @@ Result<void> UnfinishedObject::seal() {
 
 Result<void> UnfinishedObject::set_mode() {
   if (!directory_->can.set_mode || directory_->keeps_mode) return {};
-  struct stat status {};
+  struct stat status{};
   if ((directory_->can.unnamed_files || directory_->can.is_network) && !directory_->changes_mode) {
     const bool has_mode = fstat(file_.get(), &status) == 0 && (status.st_mode & 07777) == place_->mode;
     (has_mode ? directory_->keeps_mode : directory_->changes_mode) = true;

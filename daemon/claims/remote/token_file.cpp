@@ -12,7 +12,7 @@ constexpr size_t token_bytes_max = size_t{64} << 10;
 }
 
 Result<std::string> read_token(const std::string& path) {
-  struct stat found {};
+  struct stat found{};
   // A pipe would be waited for.
   if (stat(path.c_str(), &found) != 0 || !S_ISREG(found.st_mode)) return Error{path + " is not a file"};
   auto text = config::read_file(path, token_bytes_max);

@@ -19,7 +19,7 @@ constexpr const char* unsupported_keys[] = {"credential_process", "sso_session",
 }  // namespace
 
 std::optional<S3CredentialsFile::Look> S3CredentialsFile::File::look() const {
-  struct stat found {};
+  struct stat found{};
   if (stat(path.c_str(), &found) != 0 || !S_ISREG(found.st_mode)) return {};
   return Look{found.st_dev, found.st_ino, found.st_size, found.st_mtim.tv_sec, found.st_mtim.tv_nsec};
 }

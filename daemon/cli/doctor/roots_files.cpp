@@ -28,7 +28,7 @@ RootsFiles find_roots_files(const std::string& folder) {
     if (entry == nullptr) break;
     MountWatch::note_progress();
     const std::string name = entry->d_name;
-    struct stat status {};
+    struct stat status{};
     if ((!name.starts_with(".bellhop-") && !proto::is_issued_name(name)) ||
         ::fstatat(folder_fd, name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0 || status.st_uid != 0)
       continue;

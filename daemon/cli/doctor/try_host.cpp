@@ -86,7 +86,7 @@ void warn_of_roots_spool(const std::string& path, Findings& findings) {
 // the service's user tries it.
 void try_payload_folder(const std::string& spool_path, Findings& findings) {
   const std::string folder = PayloadFolder(spool_path).path();
-  struct stat status {};
+  struct stat status{};
   if (::lstat(folder.c_str(), &status) != 0 && errno == ENOENT)
     return findings.skip("spool", folder + ": `bellhop run` makes this folder for the local payloads");
   const Result<void> written = [&] {
@@ -110,7 +110,7 @@ class HostTrial {
   void try_socket(const std::string& path, const std::string& group) {
     if (const auto id = group.empty() ? Result<gid_t>(0) : group_id(group); !id)
       return findings_.fail("socket", path + ": " + id.error(), "`sudo groupadd " + shell_word(group) + "`");
-    struct stat status {};
+    struct stat status{};
     if (::lstat(path.c_str(), &status) == 0 && !S_ISSOCK(status.st_mode))
       return findings_.fail("socket", path + " exists and is not a socket",
                             "remove it, or choose another path");

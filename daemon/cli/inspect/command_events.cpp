@@ -20,10 +20,8 @@ CommandEvents::CommandEvents(const std::shared_ptr<const config::Config>& config
       vhost_(login.connection->vhost()),
       service_(config->service),
       queue_(std::move(queue)),
-      sender_({[config, tls = login.tls] {
-                 return EventOutlet::Access{config, tls};
-               },
-               [](uint64_t) {}, [this](uint64_t events) { dropped_ += events; }}) {
+      sender_({[config, tls = login.tls] { return EventOutlet::Access{config, tls}; }, [](uint64_t) {},
+               [this](uint64_t events) { dropped_ += events; }}) {
   spans_.use(config->traces);
 }
 

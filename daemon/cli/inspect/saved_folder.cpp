@@ -38,7 +38,7 @@ constexpr uint64_t saved_body_bytes_max = uint64_t{512} << 20;  // no broker tak
 Result<uint64_t> read_saved_file(const std::string& path, uint64_t bytes_max,
                                  const std::function<void(Bytes)>& use) {
   const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-  struct stat status {};
+  struct stat status{};
   if (!file.is_open() || ::fstat(file.get(), &status) != 0) return Error{path + ": " + errno_text(errno)};
   if (!S_ISREG(status.st_mode)) return Error{path + " is not a regular file"};
   const auto size = static_cast<uint64_t>(status.st_size);

@@ -317,9 +317,8 @@ CLI::Option* add_json(CLI::App& command, bool& json, const char* help) {
 
 CLI::Option* add_optional(CLI::App& command, const char* name, std::optional<std::string>& to,
                           const char* type, const char* help) {
-  return command
-      .add_option_function<std::string>(
-          name, [&to](const std::string& text) { to = text; }, help)
+  return command.add_option_function<std::string>(
+                    name, [&to](const std::string& text) { to = text; }, help)
       ->type_name(type);
 }
 

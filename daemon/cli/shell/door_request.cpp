@@ -91,7 +91,7 @@ curl_socket_t open_socket(void*, curlsocktype, curl_sockaddr* address) {
 // Negative: only its end will tell.
 curl_off_t bytes_left_in(int fd) {
   if (fd < 0) return 0;
-  struct stat file {};
+  struct stat file{};
   if (::fstat(fd, &file) != 0 || !S_ISREG(file.st_mode)) return -1;
   char first = 0;
   if (file.st_size == 0 && ::pread(fd, &first, 1, 0) == 1) return -1;  // as in /proc

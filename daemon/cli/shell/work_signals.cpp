@@ -19,7 +19,7 @@ WorkSignals::WorkSignals(size_t worker_count) {
   sigset_t watched;
   sigemptyset(&watched);
   for (const int each : {SIGTERM, SIGINT, SIGHUP, SIGCHLD}) {
-    struct sigaction now {};
+    struct sigaction now{};
     sigaction(each, nullptr, &now);
     if (each != SIGHUP || now.sa_handler != SIG_IGN) sigaddset(&watched, each);  // nohup
   }

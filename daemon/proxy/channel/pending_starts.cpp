@@ -32,8 +32,7 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
   event.time_ms = epoch_ms();
   if (!channel.confirm && !channel.tx.is_selected()) {
     event.is_unconfirmed = true;
-    return state.events.report(
-        event::Started{}, [&event] { return facts_of_start(event); }, event);
+    return state.events.report(event::Started{}, [&event] { return facts_of_start(event); }, event);
   }
   QuotaShare room(state.shared.tracked_starts, sizeof(TrackedStart) + event.run.size() + event.step.size() +
                                                    event.message_id.size() + event.correlation_id.size());
@@ -49,8 +48,7 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
 void PendingStarts::settle(Entry& entry, bool is_taken) {
   const auto start = std::move(entry.start);
   if (start != nullptr && is_taken)
-    state_.events.report(
-        event::Started{}, [&start] { return facts_of_start(start->event); }, start->event);
+    state_.events.report(event::Started{}, [&start] { return facts_of_start(start->event); }, start->event);
 }
 
 void PendingStarts::settle(uint64_t client_tag, bool multiple, bool is_taken) {

@@ -13,7 +13,7 @@ constexpr uint64_t wait_ms_max = 600'000;
 constexpr size_t paces_max = 4096;
 
 size_t hash_of(std::string_view vhost, std::string_view queue) {
-  return std::hash<std::string_view>{}(vhost)*31 + std::hash<std::string_view>{}(queue);
+  return std::hash<std::string_view>{}(vhost) * 31 + std::hash<std::string_view>{}(queue);
 }
 
 }  // namespace

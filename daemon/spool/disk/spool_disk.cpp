@@ -7,7 +7,7 @@
 namespace bellhop {
 
 std::optional<DiskSpace> read_spool_disk(const std::string& folder) {
-  struct statvfs disk {};
+  struct statvfs disk{};
   if (::statvfs(folder.c_str(), &disk) != 0 || disk.f_blocks == 0) return {};
   return DiskSpace{uint64_t{disk.f_blocks} * disk.f_frsize, uint64_t{disk.f_bavail} * disk.f_frsize};
 }

@@ -28,7 +28,7 @@ std::string why_not_made(const std::string& path, int error) {
   std::string text =
       "cannot be made: " + errno_text(error) +
       "; the folder above spool.path must exist, and bellhop's user must be able to write there";
-  struct stat above {};
+  struct stat above{};
   if (error != EACCES || ::stat(folder_above(path).c_str(), &above) != 0) return text;
   return text + ". That folder belongs to " + owner_and_mode(above) + "; `sudo install -d -m 700 -o " +
          std::to_string(::geteuid()) + " " + shell_word(full_path(path)) +

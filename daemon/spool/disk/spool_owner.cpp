@@ -21,7 +21,7 @@ bool is_name_of_spool(const std::string& name) {
 
 // "PATH belongs to ...", or empty if `uid` can use it. A payload is only read and removed.
 std::string closed_by_owner(const std::string& path, uid_t uid, int file_access) {
-  struct stat status {};
+  struct stat status{};
   if (::stat(path.c_str(), &status) != 0 || status.st_uid == uid ||
       !is_denied(AT_FDCWD, path.c_str(), S_ISDIR(status.st_mode) ? R_OK | W_OK | X_OK : file_access))
     return {};
@@ -78,8 +78,8 @@ std::optional<FileOwner> spool_owner_to_act_as(const std::string& spool_path) {
   // SQLite opens its files by their full paths.
   const std::string path = full_path(spool_path);
   // Only the owner of the lock can be the sidecar, even if the folder is another user's.
-  struct stat folder {};
-  struct stat lock {};
+  struct stat folder{};
+  struct stat lock{};
   if (::geteuid() != 0 || ::stat(path.c_str(), &folder) != 0 ||
       ::lstat((path + "/" + spool_lock_name).c_str(), &lock) != 0 || lock.st_uid == 0)
     return std::nullopt;

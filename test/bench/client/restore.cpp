@@ -52,7 +52,7 @@ std::optional<size_t> append_next_frame(FILE* broker, std::vector<uint8_t>& out)
 
 void verify_payload(const std::string& path, Parcel& parcel) {
   parcel.file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  struct stat status {};
+  struct stat status{};
   if (fstat(parcel.file, &status) != 0) fail_errno("open " + path);
   parcel.size_bytes = static_cast<size_t>(status.st_size);
   PayloadHash hash;

@@ -19,8 +19,7 @@ TEST_CASE("a pool whose thread is stuck drops only the jobs that nobody wants", 
 
   const auto ran = std::make_shared<std::vector<int>>();
   for (int i = 0; i < 4; ++i)
-    pool.run(
-        nullptr, Work::write, [ran, i] { ran->push_back(i); }, [i] { return i % 2 == 1; });
+    pool.run(nullptr, Work::write, [ran, i] { ran->push_back(i); }, [i] { return i % 2 == 1; });
   pool.drop_unwanted();
   CHECK(ran.use_count() == 3);
   server.set_value();

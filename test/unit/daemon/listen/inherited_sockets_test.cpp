@@ -218,8 +218,7 @@ TEST_CASE("a listener serves an inherited socket and leaves its file alone", "[i
   const std::string path = folder.path + "/s";
   const int fd = unix_socket(path);
   REQUIRE(::chmod(path.c_str(), 0604) == 0);
-  struct stat before {
-  }, after{};
+  struct stat before{}, after{};
   REQUIRE(::stat(path.c_str(), &before) == 0);
   const int client = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);  // there before the listener is
   sockaddr_un address{};

@@ -89,7 +89,7 @@ TEST_CASE("a Unix socket accepts, with its mode and the peer's credentials", "[l
   listen.mode = 0620;
   rig.listens = {listen};
   REQUIRE(rig.open() == "");
-  struct stat found {};
+  struct stat found{};
   REQUIRE(::stat(rig.path().c_str(), &found) == 0);
   REQUIRE((found.st_mode & 07777) == 0620);
   REQUIRE(rig.listener->addresses() == std::vector<std::string>{"unix:" + rig.path()});
@@ -256,7 +256,7 @@ TEST_CASE("the group is set", "[listener]") {
   listen.group = std::to_string(::getegid());
   rig.listens = {listen};
   REQUIRE(rig.open() == "");
-  struct stat found {};
+  struct stat found{};
   REQUIRE(::stat(rig.path().c_str(), &found) == 0);
   REQUIRE(found.st_gid == ::getegid());
 }

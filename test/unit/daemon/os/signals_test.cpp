@@ -15,8 +15,8 @@ using bellhop::test::TestLoop;
 TEST_CASE("the first signal drains, every later one stops", "[signals]") {
   TestLoop loop;
   int drains = 0, stops = 0, hang_ups = 0;
-  auto signals = Signals::watch(
-      loop.get(), [&drains] { ++drains; }, [&stops] { ++stops; }, [&hang_ups] { ++hang_ups; });
+  auto signals =
+      Signals::watch(loop.get(), [&drains] { ++drains; }, [&stops] { ++stops; }, [&hang_ups] { ++hang_ups; });
   REQUIRE(signals.ok());
   const int first = GENERATE(SIGTERM, SIGINT, SIGQUIT);
   const int second = GENERATE(SIGTERM, SIGINT);
@@ -40,9 +40,7 @@ TEST_CASE("the watch may end in its own callback", "[signals]") {
     drained = true;
     signals.reset();
   };
-  signals = std::move(Signals::watch(
-                          loop.get(), drain, [] {}, [] {})
-                          .value());
+  signals = std::move(Signals::watch(loop.get(), drain, [] {}, [] {}).value());
   REQUIRE(::kill(::getpid(), SIGTERM) == 0);
   REQUIRE(loop.run_until([&drained] { return drained; }));
 }

@@ -233,8 +233,7 @@ class Wire : public std::enable_shared_from_this<Wire> {
       const proto::SplitResult split = proto::split_frame(rest, frame_bytes_max);
       if (split.status != proto::Split::frame) return bytes.size() - rest.size();
       std::string text = shown(split.frame.raw).substr(0, shown_bytes_max);
-      std::ranges::replace_if(
-          text, [](char each) { return each < ' ' || each > '~'; }, '?');
+      std::ranges::replace_if(text, [](char each) { return each < ' ' || each > '~'; }, '?');
       const auto hash = static_cast<uint32_t>(std::hash<std::string_view>{}(as_text(split.frame.raw)));
       clock_.note_frame(name_ + direction + text + " #" + std::to_string(hash));
       rest = rest.subspan(split.frame.raw.size());

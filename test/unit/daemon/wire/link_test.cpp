@@ -372,7 +372,9 @@ TEST_CASE("a paused link reads ahead within its quota, and gives that back", "[l
 TEST_CASE("a link that was never started closes its descriptor too", "[link]") {
   SocketPair pair;
   Owner owner;
-  { Link link(pair.release_a(), owner); }
+  {
+    Link link(pair.release_a(), owner);
+  }
   bool ended = false;
   read_some(pair.b, 1, &ended);
   REQUIRE(ended);

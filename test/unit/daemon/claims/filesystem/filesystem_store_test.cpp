@@ -155,7 +155,7 @@ TEST_CASE("an object has the configured mode and group from its first moment", "
   REQUIRE(store.ok());
   const auto claim = put_payload(*store.value(), random_bytes(10));
   REQUIRE(claim.ok());
-  struct stat status {};
+  struct stat status{};
   REQUIRE(stat(directory.file(claim.value().key).c_str(), &status) == 0);
   CHECK((status.st_mode & 07777) == 0604);
   CHECK(std::to_string(status.st_gid) == config.group);

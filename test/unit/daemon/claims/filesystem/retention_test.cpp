@@ -214,7 +214,7 @@ TEST_CASE("sidecars of other users may take their turn: the lock file is as open
   StorePlace place = place_of(directory);
   place.mode = 0644;
   sweep(place, {});
-  struct stat status {};
+  struct stat status{};
   REQUIRE(stat(directory.file(sweep_lock_name).c_str(), &status) == 0);
   CHECK((status.st_mode & 07777) == 0666);
 }

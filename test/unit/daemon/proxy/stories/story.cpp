@@ -96,9 +96,8 @@ class Story {
   void deletes_other_queues() {
     setting_.facts |= loses_copies;
     work_.is_prompt = false;
-    incident(clock_.below(2000), "the wait queues and the .dlq are deleted", [this] {
-      broker_.deleted = {"wait", ".dlq"};
-    });
+    incident(clock_.below(2000), "the wait queues and the .dlq are deleted",
+             [this] { broker_.deleted = {"wait", ".dlq"}; });
   }
   void loses_payload() {
     incident(some_time_ms(), "the payload of job 1 is deleted", [this] { store_->lose("job 1"); });
@@ -224,7 +223,7 @@ class Story {
   std::string any_of(std::initializer_list<const char*> values) {
     return std::data(values)[clock_.below(values.size())];
   }
-  std::string edited(std::string File::*key, const std::string& value) const {
+  std::string edited(std::string File::* key, const std::string& value) const {
     File other = setting_.file;
     other.*key = value;
     return other.yaml();

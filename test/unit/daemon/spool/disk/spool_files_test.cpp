@@ -47,7 +47,9 @@ TEST_CASE("a set of numbers keeps ranges", "[spool]") {
 
 TEST_CASE("several files are one spool, and an older one goes when it is empty", "[spool]") {
   const TestFolder folder;
-  { REQUIRE(append(folder.open()->lane("/"), {publish("one"), publish("two")})); }
+  {
+    REQUIRE(append(folder.open()->lane("/"), {publish("one"), publish("two")}));
+  }
   // As after a failed flush: a second file, whose numbers go on.
   std::filesystem::copy_file(folder.config.path + "/messages-1.db", folder.config.path + "/messages-2.db");
   run_sql(folder.config.path + "/messages-2.db",
@@ -69,7 +71,9 @@ TEST_CASE("several files are one spool, and an older one goes when it is empty",
 
 TEST_CASE("a lane's reads leave damaged messages out, and set them aside", "[spool]") {
   const TestFolder folder;
-  { REQUIRE(append(folder.open()->lane("/"), {publish("a"), publish("b"), publish("c"), publish("d")})); }
+  {
+    REQUIRE(append(folder.open()->lane("/"), {publish("a"), publish("b"), publish("c"), publish("d")}));
+  }
   run_sql(folder.config.path + "/messages-1.db", "UPDATE message SET body = x'00' WHERE id != 3");
   const auto spool = folder.open();
   DiskLane& lane = spool->lane("/");
@@ -102,7 +106,9 @@ TEST_CASE("an upload queue moves no message that was damaged during its upload",
   SpooledPublish claim = publish("claim");
   claim.route = "files";
   claim.local = LocalPayload{"store", "key", 100, "hash"};
-  { REQUIRE(append(folder.open()->lane("/"), {claim, claim})); }
+  {
+    REQUIRE(append(folder.open()->lane("/"), {claim, claim}));
+  }
   run_sql(folder.config.path + "/messages-1.db", "UPDATE message SET exchange = 'other' WHERE id = 1");
   const auto spool = folder.open();
   DiskLane& queue = spool->lane(LaneName{LaneName::Kind::uploads, "/", "files"}.text());
@@ -117,7 +123,9 @@ TEST_CASE("an upload queue moves no message that was damaged during its upload",
 
 TEST_CASE("a damaged file is set aside whole, and the spool goes on", "[spool]") {
   const TestFolder folder;
-  { REQUIRE(append(folder.open()->lane("/"), {publish("one")})); }
+  {
+    REQUIRE(append(folder.open()->lane("/"), {publish("one")}));
+  }
   std::ofstream(folder.config.path + "/messages-1.db", std::ios::binary) << std::string(8192, 'x');
   const auto spool = folder.open();
   CHECK(names(folder.config.path) == std::set<std::string>{"lock", "messages-1.db.damaged", "messages-2.db"});

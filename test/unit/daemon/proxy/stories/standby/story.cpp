@@ -104,7 +104,7 @@ class StandbyStory {
   void choose_incidents() {
     for (uint64_t left = 1 + clock.below(3); left > 0; --left) {
       const uint64_t from_ms = incidents_.empty() || clock.one_in(3) ? 100 + clock.below(2500)
-                               : clock.one_in(2)                     ? some_moment_ms()
+                               : clock.one_in(2) ? some_moment_ms()
                                                  : incidents_.back().to_ms + clock.below(1000);
       const uint64_t for_ms =
           clock.one_in(2) ? 20 + clock.below(800) : connect_timeout_ms + clock.below(2500);
