@@ -276,6 +276,14 @@ def _(it):
     assert [shop.receive("one").headers.get("bellhop-starts-run") for _ in range(2)] == [None, "true"]
 
 
+@row("Receive", "Bellhop-Last-Step")
+def _(it):
+    shop = it.http_shop("one", "two")
+    for step in "one", "two":
+        shop.direct.publish(shop.name, step, b"event")
+    assert [shop.receive(step).headers.get("bellhop-last-step") for step in ("one", "two")] == [None, "true"]
+
+
 @row("Receive", "Bellhop-Advance")
 def _(it):
     shop = it.http_shop({"name": "one", "advance": "ack"}, "two")

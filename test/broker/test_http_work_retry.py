@@ -101,6 +101,14 @@ def test_an_exception_starts_an_undo_only_after_its_retries(http_shop, retry, sc
     assert [json.loads(line)["outcome"] for line in done.stdout.splitlines()] == outcomes
 
 
+def test_a_silent_command_is_parked_only_if_a_step_follows_also_without_a_slip(http_shop):
+    shop = http_shop("one", "two")
+    for step in "one", "two":
+        shop.direct.publish(shop.name, step, b"event")
+    assert "`payload: read`" in work(shop, "one", "true").stderr
+    assert work(shop, "two", "true").stderr == ""
+
+
 def test_a_command_that_would_empty_the_payload_parks_it_and_names_the_key(http_shop):
     shop = http_shop("one", "two", "three")
     for script in "grep -q order", 'echo "bellhop-end: false" >"$BELLHOP_HEADERS_FILE"':
