@@ -107,9 +107,6 @@ inline constexpr std::string_view delivery_behind_close_ok =
 // close-ok.
 inline constexpr std::string_view parks_taken_for_publishes =
     "a consumer that has published waits out an alarm if its parks fill the socket";
-// A cancel parks a no_ack claim whose fetch is under way, and puts it back when the broker refuses that park.
-// The abandoned fetch then answers that nobody waits, and bellhop takes that for an outage of the store.
-inline constexpr std::string_view stale_fetch = "a claim that was put back is held by its abandoned fetch";
 // A cancel-ok does not wait for a held claim, so bellhop parks that claim and what follows it, and answers.
 // If the broker refuses those parks, they are lost. Others that were put back may follow the cancel-ok.
 inline constexpr std::string_view held_at_cancel =

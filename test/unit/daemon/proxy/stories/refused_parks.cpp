@@ -191,12 +191,10 @@ class RefusedParksStory : public OneStepStory {
       return store->history_of(each.payload).has_failed_read;
     };
     return end_ == End::cancel && refusal_ != Refusal::none &&
-           (clock.excuses(std::ranges::any_of(feed_, was_withheld), known::held_at_cancel) ||
-            clock.excuses(has_held_any_, known::stale_fetch));
+           clock.excuses(std::ranges::any_of(feed_, was_withheld), known::held_at_cancel);
   }
 
   void on_event(const MessageEvent& event) {
-    has_held_any_ |= std::holds_alternative<event::Held>(event.what);
     if (std::holds_alternative<event::Delivered>(event.what)) written_++;
     if (const auto* const failed = std::get_if<event::NotParked>(&event.what))
       clock.note(event.message().message_id + " is not parked: " + std::string(failed->park_error));
@@ -259,7 +257,7 @@ class RefusedParksStory : public OneStepStory {
 
   std::optional<Client> client_;
   std::optional<Message> arriving_;
-  bool is_answered_ = false, has_ended_ = false, has_held_any_ = false;
+  bool is_answered_ = false, has_ended_ = false;
   uint64_t last_tag_ = 0;
   uint64_t written_ = 0;  // deliveries, to the consumer's socket
 };
