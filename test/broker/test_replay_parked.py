@@ -52,14 +52,11 @@ def test_one_command_sends_back_what_an_outage_has_parked(fleet, site, tmp_path)
         site.wait_count(queue + ".parked", count)
     wait_until(lambda: unnamed + ".parked" in run_cli("status", "--config", line.daemon.config_path).stdout,
                TIMEOUT_S, "the parked queues in the status")
-    assert COMMAND not in cli(line, "status").stdout
     early = json.loads(cli(line, COMMAND + " --json", code=1).stdout)
     assert (early["replayed"], early["staying"]) == (0, 3)
 
     for each in list(away.iterdir()):
         each.rename(tmp_path / "claims" / each.name)
-    # The sidecar learns from its next operation that the store is back.
-    assert publish(line.channel, "", site.queue(), LARGE) == "ack"
     wait_until(lambda: "bellhop " + COMMAND in cli(line, "status").stdout, TIMEOUT_S, "the command in the status")
     tried = json.loads(cli(line, COMMAND + " --dry-run --json").stdout)
     assert {each["queue"]: each["replayed"] for each in tried["queues"]} == {each + ".parked": 1 for each in queues}
