@@ -12,7 +12,7 @@ from support.bellhop import binary, run_cli
 from support.fleet import directory
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, fill, publish, verdict
-from support.runs import STREAM, event_line, fresh_site
+from support.runs import STREAM, event_line, fresh_site, run_of
 
 PUBLISHES = {"advance": "publish"}
 
@@ -166,6 +166,36 @@ def test_a_virtual_host_without_the_pipelines_queues_is_no_success(fleet, tmp_pa
     line.start(document(0, "original"))
     assert "no queue" in erase(line, fail(line, "a"), "--vhost", "/", code=1).stderr
     assert payloads(tmp_path / "claims") == []
+
+
+def test_a_failed_message_in_a_queue_that_the_configuration_lacks_is_no_success(fleet):
+    line = fleet(PUBLISHES, {}, track=True)
+    line.start(document(0, "original"), message_id="job")
+    convert(line, "a", b"small")
+    wait_events(line, fail(line, "b"), 3)
+    whole, line.daemon = line.daemon, line.sidecar(pipelines={line.name: {**line.pipeline, "steps": line.steps[:1]}})
+    assert line.queue("b.dlq") in erase(line, "job", code=1).stderr
+    line.daemon = whole
+    erase(line, "job")
+    line.wait("b.dlq", 0)
+
+
+def test_an_answer_in_the_shared_parked_queue_is_erased_but_not_a_job_with_its_header(answering, site):
+    line = answering({})
+    full = line.channel.declare("", exclusive=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    line.start(document(0, "original"), reply_to=full)
+    delivery = line.take("a", line.worker)
+    line.worker.publish("", delivery.properties["reply_to"], b"small")
+    line.worker.ack(delivery.delivery_tag)
+    wait_until(lambda: line.daemon.log.count("bellhop.parked"), TIMEOUT_S, "the answer's park")
+    site.wait_count("bellhop.parked", 1)
+    copied = {"bellhop-run": run_of(delivery)}
+    site.put("bellhop.parked", b"next job", headers={**copied, slips.RUN: "next"})
+    site.put(line.queue("failed"), b"other job", headers=copied)
+    site.wait_count("bellhop.parked", 2)
+    assert json.loads(erase(line, run_of(delivery), "--json").stdout)["messages"] == 1
+    assert [site.direct.get_wait(each).body for each in ("bellhop.parked", line.queue("failed"))] == [
+        b"next job", b"other job"]
 
 
 def test_a_customers_id_says_when_the_stream_has_dropped_older_jobs(fleet, site, tmp_path):

@@ -169,6 +169,15 @@ class Erasure {
     return all;
   }
 
+  // A pipeline that the configuration has may serve its queue of undone runs as a step.
+  bool is_in_unread_queue(const RunSummary& run) const {
+    const bool is_kept =
+        run.state == RunState::undone
+            ? !std::ranges::contains(config_.pipelines, run.pipeline, &config::Pipeline::name)
+            : run.state == RunState::dead_lettered || run.state == RunState::parked;
+    return is_kept && run.new_run.empty() && !run.queue.empty() && !messages_.covers(run.queue);
+  }
+
   std::vector<std::string> problems_in_histories(const ErasedId& each) const {
     std::set<std::string> all;
     for (const std::string& run : each.runs) {
@@ -180,6 +189,11 @@ class Erasure {
               "run {} has used {}. Erase the run there too, with a configuration that has all its stores",
               run, missing));
       }
+      if (is_in_unread_queue(record->summary))
+        all.insert(
+            fmt::format("the failed message of run {} may stay in queue '{}', which this configuration "
+                        "does not name. Erase the run with a configuration that has its whole pipeline",
+                        run, record->summary.queue));
     }
     for (const std::string& store : stores_with_foreign_keys(each, named_))
       all.insert(

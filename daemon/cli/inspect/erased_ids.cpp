@@ -132,7 +132,7 @@ std::vector<std::string> exceptions_of(const std::vector<ErasedId>& ids, const N
         "later");
   add("what a run that is under way, or one of its branches, stores later", false,
       [](const RunRecord& run) { return run.summary.is_under_way() || run.summary.duplicates != 0; });
-  add("the answer in the caller's reply queue",
+  add("the answer in the caller's reply queue, or in that queue's .parked queue",
       std::ranges::any_of(config.pipelines, &config::Pipeline::answers), answers);
   add("a message that has left the pipeline for another queue", false, [](const RunRecord& run) {
     return run.summary.state == RunState::failed || run.summary.state == RunState::moved;

@@ -10,6 +10,7 @@
 #include "daemon/cli/inspect/command_events.h"
 #include "daemon/cli/inspect/interruption.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/topology/topology.h"
 #include "proto/routing_slip.h"
@@ -155,14 +156,23 @@ void RunMessages::visit_one(const std::string& queue, const RunPayloads* payload
   std::optional<CommandEvents> events;
   VisitOptions options = visit_;
   options.queue = queue;
+  // The answer for a temporary reply queue is parked in the shared queue, and has no slip. In other queues,
+  // its header may have been copied to another job.
+  const auto prefix_in_queue = [&,
+                                is_shared = queue == parked_queue_of("", false)](const MessageView& message) {
+    const auto answered = is_shared && header_text(message.fields(), proto::slip_id_header).empty()
+                              ? prefixes_.find(header_text(message.fields(), answered_run_header))
+                              : prefixes_.end();
+    return answered != prefixes_.end() ? answered->second : prefix_of(message);
+  };
   options.takes = [&](const MessageView& message) {
-    if (!prefix_of(message).empty()) return true;
+    if (!prefix_in_queue(message).empty()) return true;
     note_other(message, queue);
     return false;
   };
   const auto begin = [&](const VisitedQueue& found) { events.emplace(config_, routing, found.login, queue); };
   const int code = visit_queue(*config_, options, err_, begin, [&](const MessageView& message, uint64_t) {
-    const std::string prefix = prefix_of(message);
+    const std::string prefix = prefix_in_queue(message);
     if (const std::string why = payloads != nullptr ? why_payload_stays(message, *payloads) : "";
         !why.empty()) {
       kept_.insert(prefix);
