@@ -7,18 +7,16 @@
 //    still arriving is parked once it is whole. If the client closed a channel that had such a backlog, what
 //    the broker sent behind it is parked too.
 // 2. Nothing can be parked behind the connection's close. So a client's close waits up to 5 s until the
-// broker
-//    has ended the lasting consumers. Until then, a delivery that cannot be handed over at once is parked.
-//    The close does not wait for a blocked broker, or with AMQP 1.0. Declined: to park all deliveries from
-//    halfway. A slow kombu consumer, which handles its backlog while it closes, then found 56 of 240 parked,
-//    and lost 51 if its user might only read.
+//    broker has ended the lasting consumers. Until then, a delivery that cannot be handed over at once is
+//    parked. The close does not wait for a blocked broker, or with AMQP 1.0.
+//    Declined: to park all deliveries from halfway. A slow kombu consumer, which handles its backlog while it
+//    closes, then found 56 of 240 parked, and lost 51 if its user might only read.
 // 3. If the client is lost, a sidecar with a store also cancels the lasting consumers, and reads on to the
 //    answer. From a consumer's first claim on, it parks all its deliveries. The 5 s count from the latest
 //    claim, and the session outlives its client for these parks. Reading cannot pause, since their confirms
 //    come the same way. So a large body that arrives while the parks' memory is full is lost.
 // 4. After a client's cancel of a lasting consumer, bellhop hands it up to 4 MiB of further payloads, which
-// is
-//    about what the sockets of a direct connection would hold. It gets no more, since pika discards what
+//    is about what the sockets of a direct connection would hold. It gets no more, since pika discards what
 //    precedes the cancel-ok. bellhop parks the first claim that does not fit, and all that follows. A claim
 //    does not fit if it is held, or if its headers do not say its size.
 //    Declined: to return the backlog to its own queue. That lost 487 of 600 messages under `drop-head`.
