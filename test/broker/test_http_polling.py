@@ -49,6 +49,16 @@ def held(door):
     return Admin(door.daemon.admin_socket).metrics()["bellhop_held_deliveries", ""]
 
 
+@pytest.mark.xfail(strict=True, reason="the probe of the earlier queue still counts, so a consumer is started")
+def test_a_queue_that_is_declared_anew_as_auto_delete_outlives_a_plain_receive(door, queue, connect):
+    door, jobs = door(), queue()
+    wire = connect(door)
+    assert receive(wire, jobs).status == 204
+    door.direct.call("queue.delete", queue=jobs)
+    queue(auto_delete=True)
+    assert [receive(wire, jobs, "1s").status for _ in range(2)] == [204, 204]
+
+
 def test_an_auto_delete_queue_outlives_its_receives(door, queue, connect):
     door, jobs = door(), queue(auto_delete=True)
     wire = connect(door)
@@ -131,6 +141,24 @@ def test_polling_through_a_store_outage_parks_nothing_and_counts_nothing(door, q
     for body in bodies:
         answer = receive(wire, jobs, "20s")
         assert (answer.body, answer.headers["bellhop-redelivered"]) == (body, "false")
+
+
+def test_a_plain_receives_consumer_keeps_a_claim_whose_store_is_away(door, queue, connect):
+    door, jobs = door(SHORT_DRAIN), queue({**QUORUM, "x-delivery-limit": 0})
+    wire, body = connect(door), pattern(70 * KIB)
+    assert wire.ask("POST", f"/v1/queues/{door.queue}", body=body).status == 204
+    claim = door.direct.get_wait(door.queue)
+    gone = door.daemon.store_path.rename(door.daemon.store_path.with_name("gone"))
+    with contextlib.closing(http.Wire(door.address)) as leaving:
+        leaving.send(http.request("POST", f"/v1/queues/{jobs}/receive?wait=1m"))
+        wait_until(lambda: door.direct.call("queue.declare", queue=jobs, passive=True).consumer_count == 1,
+                   what="the receive's consumer")
+        door.direct.publish("", jobs, claim.body)
+        wait_until(lambda: held(door) == 1, what="the held claim")
+    wait_until(lambda: http.waiting(door) == 0 and door.daemon.rests(), what="the receive's end")
+    gone.rename(door.daemon.store_path)
+    answer = receive(wire, jobs, "20s")
+    assert (answer.body, answer.headers["bellhop-redelivered"]) == (body, "false")
 
 
 def test_a_claim_whose_store_is_away_holds_up_one_receive_only(door, connect):
