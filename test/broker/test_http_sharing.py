@@ -133,14 +133,22 @@ def test_a_result_that_breaks_off_ends_only_its_own_lease(http_shop, connect):
     assert shop.take("b").body == b"result"
 
 
-def test_a_result_that_ends_the_brokers_connection_ends_no_other_lease(http_shop):
-    """Brokers differ in what they make of this header."""
-    shop = http_shop("a", "b")
-    for body in b"first", b"second":
-        shop.start(body)
-    first, second = shop.receive("a"), shop.receive("a")
-    assert shop.ask(first, "next", b"odd", {"Amqp-Headers": '{"a":{"$uint64":1}}'}).status in (204, 502)
-    shop.settle(second, "next", b"result")
+def test_a_result_that_ends_the_brokers_connection_ends_no_other_lease(door, rabbit, broker, name):
+    with Proxy(rabbit.upstream) as proxy:
+        def proxied(config, **options):
+            return door({**config, "broker": {"url": proxy.url}}, **options)
+
+        shop = HttpShop(proxied, broker, name(), ["a", "b"])
+        for body in b"first", b"second":
+            shop.start(body)
+        first, second = shop.receive("a"), shop.receive("a")
+        proxy.cut_after("up", 40 * KIB)
+        assert shop.ask(first, "next", pattern(50 * KIB)).status == 502
+        shop.settle(first, "nack")
+        shop.settle(second, "next", b"result")
+        assert (shop.take("b").body, shop.receive("a").body) == (b"result", b"first")
+        shop.daemon.stop()
+    shop.remove()
 
 
 def test_a_result_whose_store_hangs_holds_up_no_other_lease(door, gate, broker, name):
