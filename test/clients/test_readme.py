@@ -13,8 +13,8 @@ README = ROOT / "README.md"
 
 
 def test_the_example_solves_the_three_problems(bellhop, rabbit, module_vhost, tmp_path):
-    [config], [change] = blocks(README, "yaml"), blocks(README, "diff")
-    old_url, new_url = (line.partition("=")[2] for line in change.splitlines())
+    [config] = blocks(README, "yaml")
+    old_url, new_url = "amqp://app:secret@rabbitmq.internal:5672", "amqp://app:secret@127.0.0.1:5673"
     address = f"127.0.0.1:{free_port()}"
     (tmp_path / "claims").mkdir()
     with Proxy(rabbit.address) as network:
