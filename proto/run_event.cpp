@@ -46,6 +46,7 @@ void put_stores(std::string& out, const std::vector<PayloadStore>& stores) {
     out += &store == stores.data() ? R"({"name":)" : R"(,{"name":)";
     put_json_string(out, std::string_view(store.name).substr(0, name_bytes_max));
     put_text(out, "place", store.place);
+    put_text(out, "endpoint", store.endpoint);
     out += store.is_foreign ? R"(,"foreign":true})" : "}";
   }
   out += ']';
@@ -133,7 +134,10 @@ class EventParser {
   bool key_in_store(std::string_view name) {
     if (depth_ != store_depth) return true;
     PayloadStore& store = event_.stores->back();
-    text_ = name == "name" ? &store.name : name == "place" ? &store.place : nullptr;
+    text_ = name == "name"       ? &store.name
+            : name == "place"    ? &store.place
+            : name == "endpoint" ? &store.endpoint
+                                 : nullptr;
     flag_ = name == "foreign" ? &store.is_foreign : nullptr;
     return true;
   }

@@ -45,9 +45,10 @@ struct StoreTransfer {
 
 // Where a payload of a run is. It never has the key, which would let the stream's readers fetch the payload.
 struct PayloadStore {
-  std::string name;         // in the writer's configuration; empty: not known
-  std::string place = {};   // the store's id; empty: it has none
-  bool is_foreign = false;  // the key is not named after the run
+  std::string name;           // in the writer's configuration; empty: not known
+  std::string place = {};     // the store's id; empty: it has none
+  bool is_foreign = false;    // the key is not named after the run
+  std::string endpoint = {};  // the id of a bucket's endpoint, from the sidecar that stores the payload
   bool operator==(const PayloadStore&) const = default;
 };
 

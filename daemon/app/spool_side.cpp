@@ -35,6 +35,7 @@ std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender
   start->time_ms = static_cast<int64_t>(waiting.accepted_ms);
   start->delay_ms = waiting.age_ms;
   start->service = snapshot->config->service;
+  add_endpoints(*start, *snapshot->stores);
   spans.sample(*start);
   return [&events, &spans, vhost, event = std::move(*start)] {
     events.send(vhost, event);

@@ -26,7 +26,7 @@ struct RunObjects {
   std::vector<RunObject> objects = {};
   // Why the store may have more, or may keep what was erased. They do not name the store.
   std::vector<std::string> problems = {};
-  std::string place = {};  // of a listing: the store's ClaimStore::place_id()
+  std::string place = {}, endpoint = {};  // of a listing: as ClaimStore::place_id() and endpoint_id()
 };
 
 // Is called often, with the number of runs that are listed or of objects that are erased.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/claims/key_prefix.h"
+#include "daemon/claims/stores.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/undo.h"
 
@@ -14,8 +15,22 @@ proto::PayloadStore payload_store_of(std::string_view run, std::string_view key,
           run.empty() || key_prefix_of(proto::object_name(key)) != key_prefix_of_run(run)};
 }
 
+proto::PayloadStore with_endpoint(proto::PayloadStore store, const Stores& own) {
+  const auto found = own.find(store.name);
+  if (found != nullptr && (store.place.empty() || store.place == found->place_id()))
+    store.endpoint = found->endpoint_id();
+  return store;
+}
+
+void add_endpoints(proto::RunEvent& start, const Stores& own) {
+  if (!start.stores) return;
+  for (proto::PayloadStore& store : *start.stores) store = with_endpoint(std::move(store), own);
+}
+
 void add_store(proto::RunEvent& event, const proto::PayloadStore& store) {
   if (!event.stores) event.stores.emplace();
+  if (!store.endpoint.empty())
+    std::erase(*event.stores, proto::PayloadStore{store.name, store.place, store.is_foreign});
   if (!std::ranges::contains(*event.stores, store)) event.stores->push_back(store);
 }
 

@@ -10,10 +10,15 @@
 
 namespace bellhop {
 
+class Stores;
+
 // For the payload with this key, in that store. `run` is empty for a message that has no run yet.
 proto::PayloadStore payload_store_of(std::string_view run, std::string_view key, std::string store,
                                      std::string place);
-// Unless the event has it already.
+// For a payload that this sidecar stores. `own` are its stores.
+proto::PayloadStore with_endpoint(proto::PayloadStore store, const Stores& own);
+void add_endpoints(proto::RunEvent& start, const Stores& own);
+// Unless the event has it already. It replaces an entry that lacks only the endpoint.
 void add_store(proto::RunEvent& event, const proto::PayloadStore& store);
 
 // Run, step, position, attempt, replays, message id, payload's size and store, and trace context of a message

@@ -1,5 +1,6 @@
 """Which runs `bellhop erase` chooses, and that its exit code is 0 only if nothing is left."""
 
+import contextlib
 import json
 import subprocess
 
@@ -13,6 +14,8 @@ from support.fleet import directory
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, fill, publish, verdict
 from support.runs import STREAM, event_line, fresh_site, run_of
+from support.s3 import S3rver
+from support.store_kinds import S3Kind
 
 PUBLISHES = {"advance": "publish"}
 
@@ -124,6 +127,41 @@ def test_a_payload_in_an_unknown_store_keeps_its_failed_message(fleet, site, tmp
     erase(line, run)
     assert not files_with(tmp_path, marker(0))
     line.wait("b.dlq", 0)
+
+
+def test_a_bucket_of_the_same_name_on_another_server_is_no_success(fleet, tmp_path):
+    with contextlib.ExitStack() as stack:
+        def server(folder):
+            (tmp_path / folder).mkdir()
+            return stack.enter_context(S3rver(tmp_path / folder))
+        first = server("used")
+        # Each has an address of its own.
+        used, alias, other = (stack.enter_context(contextlib.closing(S3Kind(each, tmp_path, "jobs/")))
+                              for each in (first, first, server("other")))
+        line = fleet(PUBLISHES, {}, track=True, config={"stores": {"claims": used.config()}})
+        line.start(document(0, "original"), message_id="start")
+        convert(line, "a", b"small")
+        line.finish("b")
+        line.start(b"small", message_id="hop")
+        convert(line, "a", document(1, "result"))
+        fail(line, "b")
+
+        def erase_at(job, code, **stores):
+            line.daemon = line.bellhop({**line.config, "stores": stores, "claim_check": {"store": "claims"}},
+                                       start=False)
+            return erase(line, job, code=code).stderr
+        for customer, job in enumerate(["start", "hop"]):
+            wait_events(line, job, 3)
+            said = erase_at(job, 1, claims=other.config())
+            assert "store 'claims'" in said and "same server" in said
+            assert files_with(tmp_path / "used", marker(customer))
+        line.wait("b.dlq")
+        for customer, job in enumerate(["start", "hop"]):
+            erase_at(job, 0, claims=alias.config())
+            assert not files_with(tmp_path / "used", marker(customer))
+            erase_at(job, 0, claims=used.config())
+        erase_at("start", 0, claims=other.config(), former=used.config())
+        line.wait("b.dlq", 0)
 
 
 def test_the_history_names_the_store_of_a_failed_messages_copy(fleet, site, tmp_path):

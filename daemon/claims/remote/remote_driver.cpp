@@ -123,6 +123,7 @@ RunObjects RemoteDriver::find_runs(const RunSearch& search) const {
   if (!core) return {{}, {"it cannot be listed: " + core.error()}};
   RunObjects found = list_run_objects(core.value(), search);
   found.place = place_id_of(*core.value());
+  found.endpoint = endpoint_id_of(*core.value());
   if (search.wants_unfinished && found.problems.empty()) find_uploads(core.value(), search, found);
   RemoteCore::close(core.value(), 0);
   return found;

@@ -65,13 +65,17 @@ std::string place_id_of(const RemoteCore& core) {
   return hashed_id(place.name + "/" + place.prefix);
 }
 
+std::string endpoint_id_of(const RemoteCore& core) {
+  return hashed_id(core.dialect->place().endpoint);
+}
+
 RemoteStore::RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys)
     : StoreBackend(core->name, keys), core_(std::move(core)) {
   place_id_ = place_id_of(*core_);
 }
 
 std::string RemoteStore::endpoint_id() const {
-  return hashed_id(core_->dialect->place().endpoint);
+  return endpoint_id_of(*core_);
 }
 
 void RemoteStore::count_in(StoreMeter& meter) {

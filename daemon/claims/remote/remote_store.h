@@ -13,6 +13,7 @@ namespace bellhop {
 
 // The endpoint is no part of the id, because one bucket can be reached by several.
 std::string place_id_of(const RemoteCore& core);
+std::string endpoint_id_of(const RemoteCore& core);
 
 class RemoteStore : public StoreBackend {
  public:

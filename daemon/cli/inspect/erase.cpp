@@ -67,6 +67,10 @@ class Erasure {
         payloads_(runs_, options.progress),
         messages_(config, runs_, words_of(ids_), visit_options_of(options), err) {
     for (const config::Store& store : config_.stores) payloads_.list(store, true);
+    for (const std::string& run : runs_) {
+      if (const RunRecord* const record = record_of_run(run, named_))
+        payloads_.compare_servers(run, record->stores);
+    }
   }
 
   // Before run(), it has no messages.
@@ -189,6 +193,12 @@ class Erasure {
               "run {} has used {}. Erase the run there too, with a configuration that has all its stores",
               run, missing));
       }
+      for (const std::string& store : payloads_.stores_in_doubt(run))
+        all.insert(
+            fmt::format("a payload of run {} may stay in store '{}': none was found, and bellhop cannot tell "
+                        "whether this configuration's endpoint is the same server that the run has used. "
+                        "Erase the run with the endpoint of the sidecar that stored its payloads",
+                        run, store));
       if (is_in_unread_queue(record->summary))
         all.insert(
             fmt::format("the failed message of run {} may stay in queue '{}', which this configuration "

@@ -59,8 +59,32 @@ void RunPayloads::list(const config::Store& store, bool wants_unfinished) {
   InStore& added = stores_.emplace_back(InStore{driver_of(store), {}});
   RunObjects found = added.driver->find_runs(search_);
   added.place = found.place;
+  added.endpoint = found.endpoint;
   added.is_searched = found.problems.empty();
   take(added, std::move(found));
+}
+
+void RunPayloads::compare_servers(const std::string& run, const std::vector<proto::PayloadStore>& history) {
+  const std::string prefix = key_prefix_of_run(run);
+  for (const proto::PayloadStore& named : history) {
+    // These are not found by the run's prefix, or have a problem of their own.
+    if (named.is_foreign || named.name.empty() || !missing_store_text(named).empty()) continue;
+    const auto settles_it = [&](const InStore& store) {
+      if (!store.may_be(named)) return false;
+      if (!store.is_searched || store.endpoint.empty() || !store.objects_with(prefix).empty()) return true;
+      if (!named.endpoint.empty()) return named.endpoint == store.endpoint;
+      // A sidecar that only read the payload names no endpoint, so the writer's entry decides.
+      return std::ranges::any_of(history, [&store](const proto::PayloadStore& other) {
+        return !other.is_foreign && !other.endpoint.empty() && store.may_be(other);
+      });
+    };
+    if (std::ranges::none_of(stores_, settles_it)) in_doubt_[prefix].insert(named.name);
+  }
+}
+
+std::set<std::string> RunPayloads::stores_in_doubt(const std::string& run) const {
+  const auto found = in_doubt_.find(key_prefix_of_run(run));
+  return found != in_doubt_.end() ? found->second : std::set<std::string>{};
 }
 
 void RunPayloads::erase(bool dry_run) {
@@ -94,6 +118,7 @@ std::string RunPayloads::missing_store_text(const proto::PayloadStore& store) co
 }
 
 bool RunPayloads::may_keep(const proto::PayloadStore& store, const std::string& prefix) const {
+  if (in_doubt_.contains(prefix)) return true;
   return std::ranges::any_of(stores_, [&](const InStore& each) {
     return (!each.is_searched && each.may_be(store)) ||
            (each.has_tried_erasing && !std::ranges::all_of(each.objects_with(prefix), &RunObject::is_erased));

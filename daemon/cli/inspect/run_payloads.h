@@ -5,6 +5,7 @@
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
 #include <ostream>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -27,6 +28,10 @@ class RunPayloads {
   RunPayloads(const std::vector<std::string>& runs, std::ostream* progress);
 
   void list(const config::Store& store, bool wants_unfinished = false);
+  // After list(). A bucket's id leaves out its server. So a bucket that the run's history names is in doubt,
+  // unless it has an object of the run, or its payloads were stored through the same endpoint.
+  void compare_servers(const std::string& run, const std::vector<proto::PayloadStore>& history);
+  std::set<std::string> stores_in_doubt(const std::string& run) const;
   // Erases all that was listed. A dry run only asks the stores whether they would keep it.
   void erase(bool dry_run);
 
@@ -36,7 +41,8 @@ class RunPayloads {
 
   // Completes "its payload is in ...", if the configuration lacks that store. Otherwise it is empty.
   std::string missing_store_text(const proto::PayloadStore& store) const;
-  // That store could not be searched, or an object with this key prefix could not be erased.
+  // That store could not be searched, an object with this key prefix could not be erased, or its run has a
+  // store in doubt.
   bool may_keep(const proto::PayloadStore& store, const std::string& prefix) const;
 
   // The oldest first. Unfinished uploads are among them, and records are not. Valid until the next change.
@@ -48,7 +54,7 @@ class RunPayloads {
   struct InStore {
     std::unique_ptr<StoreDriver> driver;
     std::vector<RunObject> objects;  // sorted by prefix
-    std::string place = {};
+    std::string place = {}, endpoint = {};
     bool is_searched = false, has_tried_erasing = false;
 
     // Sidecars may have different names for one store, so only one without an id is known by its name.
@@ -60,6 +66,7 @@ class RunPayloads {
   RunSearch search_;
   ProgressLine progress_;
   std::vector<InStore> stores_;
+  std::map<std::string, std::set<std::string>> in_doubt_;  // the stores' names, by key prefix
   std::vector<std::string> problems_;
 };
 

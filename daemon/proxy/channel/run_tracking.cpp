@@ -176,7 +176,8 @@ RunPlace place_of_park(const SessionState& state, const Input* input, const Pars
 }
 
 void add_own_store(const SessionState& state, RunEvent& event, const std::string& name) {
-  if (const auto store = state.snapshot->stores->find(name)) add_store(event, {name, store->place_id()});
+  if (const auto store = state.snapshot->stores->find(name))
+    add_store(event, {name, store->place_id(), false, store->endpoint_id()});
 }
 
 void add_failed_store(const SessionState& state, RunPlace& place) {
@@ -215,10 +216,12 @@ std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input*
   return places;
 }
 
-void add_stores_of_hop(HopPlaces& places, const Inputs& inputs, const Input* input,
+void add_stores_of_hop(const SessionState& state, HopPlaces& places, const Inputs& inputs, const Input* input,
                        const std::optional<Claim>& claim) {
   RunEvent& hop = *places.hop;
-  if (claim) add_store(hop, payload_store_of(hop.run, claim->key, claim->store, claim->place));
+  if (claim)
+    add_store(hop, with_endpoint(payload_store_of(hop.run, claim->key, claim->store, claim->place),
+                                 *state.snapshot->stores));
   if (!places.start || input == nullptr) return;
   places.start->stores.emplace();
   if (const StrayInput* const stray = inputs.find_stray(input->tag); stray != nullptr && stray->payload)

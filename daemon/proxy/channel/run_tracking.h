@@ -89,7 +89,7 @@ std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input*
 
 // Adds the stores of the hop's payload, and of the payload with which a run begins here. `inputs` has
 // `input`, which may be null. Precondition: `places.hop` is set.
-void add_stores_of_hop(HopPlaces& places, const Inputs& inputs, const Input* input,
+void add_stores_of_hop(const SessionState& state, HopPlaces& places, const Inputs& inputs, const Input* input,
                        const std::optional<Claim>& claim);
 // Of this sidecar's store with that name, which may get a payload of the run.
 void add_own_store(const SessionState& state, proto::RunEvent& event, const std::string& name);

@@ -2,6 +2,7 @@
 
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/run_events.h"
 #include "daemon/proxy/channel/pending_starts.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -67,6 +68,8 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     // A local payload is on its way to the route's store.
     if (record.tracked != nullptr && is_local)
       record.tracked->event.stores = std::vector<proto::PayloadStore>{{message.plan.claim_check.store}};
+    if (record.tracked != nullptr && claim != nullptr)
+      add_endpoints(record.tracked->event, *message.snapshot.stores);
   }
   if (state_.client.gets_reports) {
     state_.local->report_ids(channel.id,

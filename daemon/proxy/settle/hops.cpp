@@ -330,8 +330,9 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
   if (hop->places != nullptr && hop->places->hop) {
     RunPlace& place = hop->places->hop;
     if (state_.config().traces) note_result(place->spans, request.header, hop->stored.claim());
-    add_stores_of_hop(*hop->places, (named.input != nullptr ? *named.channel : request.channel).inputs,
-                      named.input, hop->stored.claim());
+    add_stores_of_hop(state_, *hop->places,
+                      (named.input != nullptr ? *named.channel : request.channel).inputs, named.input,
+                      hop->stored.claim());
     if (hop->is_park || (hop->next.is_undoing && hop->next.step == config::failed_step))
       add_failed_store(state_, place);
     // UnsentResults stores a large answer that its caller cannot get.
