@@ -147,8 +147,10 @@ class HttpPlayer(FaultSteps, Player):
         self.abort()
 
     def leftovers(self):
-        """bellhop may keep a message for the next receive, on a quorum queue for minutes. So this takes it."""
-        if (found := super().leftovers()) and self.polled:
+        """bellhop may keep a message for the next receive, on a quorum queue for minutes. So this takes it.
+        A queue's second connection ends only when it is idle, and a message that is handed back would use it again."""
+        found = super().leftovers()
+        if self.polled and any(value != "connected" for value in found.values()):
             self.polled.rotate()
             self.do_get(0, self.polled[0], False)
             self.hand_back_all()
