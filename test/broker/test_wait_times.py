@@ -2,6 +2,7 @@
 s3/test_bucket_wait_times.py, and those for the broker in fault/test_broker_wait_times.py."""
 
 import re
+import select
 import time
 
 import pytest
@@ -161,7 +162,18 @@ def test_a_publisher_that_stops_within_a_large_body_waits_for_itself(sidecar, pr
     it.publishes.assert_none()
 
 
-@each_protocol
+def test_an_http_client_that_does_not_read_keeps_no_session_waiting(sidecar):
+    """The session also serves the queue's other leases, so the door takes the payload whole."""
+    it = sidecar()
+    client = it.after_healthy_traffic("http", LARGE)
+    client.publish(BEYOND_A_SOCKET)
+    client.subscribe()
+    assert select.select([client.wire.socket], [], [], 60)[0]
+    it.deliveries.assert_none()
+    assert client.take() == BEYOND_A_SOCKET
+
+
+@pytest.mark.parametrize("protocol", [each for each in PROTOCOLS if each != "http"])
 def test_a_consumer_that_does_not_read_waits_for_itself(sidecar, protocol):
     it = sidecar()
     client = it.after_healthy_traffic(protocol, LARGE)
