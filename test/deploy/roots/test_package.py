@@ -99,7 +99,12 @@ def test_the_packages_program_is_hardened(installed):
 
 def test_an_aborts_address_resolves_to_its_line(installed, package, tmp_path):
     [symbols] = pathlib.Path(package).parent.glob("bellhop-dbgsym_*.deb")
-    crash.abort(installed.command("/usr/bin/bellhop"), "/tmp/crash.sock", tmp_path / "core")
+    # The package's file would take precedence over the configuration in the environment.
+    aside = installed.path(CONFIG).rename(installed.path(CONFIG + ".aside"))
+    try:
+        crash.abort(installed.command("/usr/bin/bellhop"), "/tmp/crash.sock", tmp_path / "core")
+    finally:
+        aside.rename(installed.path(CONFIG))
     installed.run("dpkg", "--install", installed.put(symbols))
     try:
         # The host's gdb stands in for one in the root.
