@@ -42,8 +42,9 @@ def show_functions(identity, setting, each):
 
 
 def by_function(profile):
-    text = subprocess.run(["callgrind_annotate", "--threshold=100", profile], capture_output=True, text=True, errors="replace",
-                          check=True).stdout
+    # A release has line numbers, and its annotated source lines would be counted once more.
+    text = subprocess.run(["callgrind_annotate", "--threshold=100", "--auto=no", profile], capture_output=True,
+                          text=True, errors="replace", check=True).stdout
     functions = Counter()
     for row in re.finditer(r"^ *([\d,]+) \( *[\d.]+%\) +\S*?:(.+?)(?: \[\S+\])?$", text, re.M):
         functions[re.sub(r"\(.*", "", row[2].replace("(anonymous namespace)::", ""))] += int(row[1].replace(",", ""))
