@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <functional>
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -45,6 +46,10 @@ class PrivateChannel {
     bool shares_returns = false;
     // Otherwise: among those that look like a return, the earliest whose headers the return has all.
     bool is_told_by_headers = false;
+    // The broker refuses a publish by closing the channel, and the others in flight are then sent again,
+    // though they may have arrived. So such an item waits for their confirms, unless its exchange has taken a
+    // body at least as large since the channel was opened.
+    bool spares_others = false;
     // When set, called before the item is sent: what was posted earlier may have changed where it goes.
     std::function<void(Item&)> prepare;
     // If set: when the item comes back unroutable, this queue is declared and the item
@@ -91,6 +96,8 @@ class PrivateChannel {
 
   void move_to(State next);
   void pump();
+  bool is_untried(const Item& item) const;
+  void note_taken(const Item& item);
   void answered(proto::QueueCounts counts = {});
   bool on_content(const proto::Frame& frame);
   void settle(uint64_t tag, bool multiple, bool nack);
@@ -102,6 +109,7 @@ class PrivateChannel {
   State state_ = State::closed;
   std::list<Item> waiting_, in_flight_;
   std::list<Item> spare_;  // settled ones, whose nodes post() uses again
+  std::map<std::string, uint64_t, std::less<>> taken_body_bytes_;  // by exchange, see Item::spares_others
   uint64_t next_tag_ = 1, frame_count_ = 0;
   size_t alone_ = 0;  // so many items at the front of waiting_ are sent one at a time
   bool declaring_ = false;

@@ -21,12 +21,14 @@ struct Rig {
   test::SocketPair pair;
   Outbox outbox;
   PrivateChannel channel{id, outbox};
+  bool spares_others = false;
   std::string outcomes;  // "a:acked b:returned312(NO_ROUTE) "
 
   void post(const std::string& name, const std::string& exchange = "e", const std::string& declare = "") {
     PrivateChannel::Item item;
     if (!declare.empty()) item.declare_queue = kept_queue_declaration(declare, {});
     item.frames = publish_of(name, exchange);
+    item.spares_others = spares_others;
     item.done = [this, name](const PrivateChannel::Outcome& outcome) {
       constexpr const char* kinds[] = {"acked", "nacked", "returned", "refused"};
       outcomes += name + ":" + kinds[static_cast<int>(outcome.kind)];
@@ -50,6 +52,7 @@ struct Rig {
     Buffer frames;
     proto::HeaderEdits edits;
     edits.message_id = name;
+    edits.body_bytes = ("publish " + name).size();
     proto::put_publish(frames, id, {exchange, "k", true, false});
     proto::put_content_header(frames, id, {}, edits, 4096);
     proto::put_body_frames(frames, id, as_bytes("publish " + name), 4096);
@@ -160,6 +163,26 @@ TEST_CASE("the private channel opens for its first item, in confirm mode", "[pri
   rig.ack(2);
   REQUIRE(rig.outcomes == "a:acked c:acked b:acked ");
   REQUIRE(rig.channel.is_idle());
+}
+
+TEST_CASE("an item that the broker may refuse waits for the confirms of those before it",
+          "[private_channel]") {
+  Rig rig;
+  rig.spares_others = true;
+  for (const char* name : {"a", "b", "c", "larger", "d"}) rig.post(name);
+  rig.post("e", "other");
+  rig.open();
+  REQUIRE(rig.sent() == "<a>");
+  rig.ack(1);
+  REQUIRE(rig.sent() == "<b> <c>");
+  rig.ack(2);
+  REQUIRE(rig.sent().empty());
+  rig.nack(3);
+  REQUIRE(rig.sent() == "<larger> <d>");
+  rig.ack(5, true);
+  REQUIRE(rig.sent() == "<e>");
+  rig.post("medium");
+  REQUIRE(rig.sent() == "<medium>");
 }
 
 TEST_CASE("one confirm may settle several items, in their order", "[private_channel]") {
