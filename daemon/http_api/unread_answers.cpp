@@ -31,8 +31,9 @@ bool UnreadAnswers::is_decided(Answer& answer) {
   socklen_t size = sizeof error;
   // In this order: a client that goes sets the error first and then lets go of what it has not read.
   if (::ioctl(answer.fd.get(), SIOCOUTQ, &left_bytes) != 0) return true;
-  if (::getsockopt(answer.fd.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) return true;
-  if (error == 0 && left_bytes == 0) return true;
+  if (left_bytes == 0 &&
+      (::getsockopt(answer.fd.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0 || error == 0))
+    return true;
   const uint64_t now_ms = alarms_.now_ms();
   if (left_bytes != std::exchange(answer.left_bytes, left_bytes)) answer.since_ms = now_ms;
   if (error == 0 && now_ms - answer.since_ms < ms_max_) return false;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <utility>
 
 #include "daemon/base/write_fully.h"
 #include "daemon/os/errno_text.h"
@@ -31,7 +32,7 @@ const char* advice_for(CURLcode code) {
 
 ServiceRequest::ServiceRequest(ServiceConnection& connection, const std::string& url,
                                Authorities* authorities)
-    : easy_(curl_easy_init()), multi_(connection.multi.get()) {
+    : easy_(connection.easy.get()), multi_(connection.multi.get()) {
   set(CURLOPT_URL, url.c_str());
   set(CURLOPT_PROXY, "");  // whatever the environment says
   set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
@@ -43,7 +44,7 @@ ServiceRequest::ServiceRequest(ServiceConnection& connection, const std::string&
 
 ServiceRequest::~ServiceRequest() {
   curl_multi_remove_handle(multi_, easy_);
-  curl_easy_cleanup(easy_);
+  if (easy_ != nullptr) curl_easy_reset(easy_);
   curl_slist_free_all(headers_);
 }
 
@@ -88,9 +89,11 @@ void ServiceRequest::start_posting(const std::vector<proto::HttpHeader>& headers
 
 std::optional<ServiceAnswer> ServiceRequest::pump(std::array<int, 2> wake_fds, int ms) {
   std::array<curl_waitfd, 2> wakes{{{wake_fds[0], CURL_WAIT_POLLIN, 0}, {wake_fds[1], CURL_WAIT_POLLIN, 0}}};
-  int running = 0, queued = 0;
-  if (easy_ == nullptr || curl_multi_wait(multi_, wakes.data(), wakes.size(), ms, nullptr) != CURLM_OK ||
-      curl_multi_perform(multi_, &running) != CURLM_OK)
+  int running = 1, queued = 0;
+  const auto perform = [this, &running] { return curl_multi_perform(multi_, &running) == CURLM_OK; };
+  if (easy_ == nullptr || (!std::exchange(has_begun_, true) && !perform())) return finish(CURLE_FAILED_INIT);
+  if (running != 0 &&
+      (curl_multi_wait(multi_, wakes.data(), wakes.size(), ms, nullptr) != CURLM_OK || !perform()))
     return finish(CURLE_FAILED_INIT);
   if (running != 0) return std::nullopt;
   const CURLMsg* const ended = curl_multi_info_read(multi_, &queued);

@@ -19,9 +19,10 @@
 
 namespace bellhop {
 
-// What successive requests share: at most one connection, which ends with this object.
+// What successive requests share: libcurl's handles, and at most one connection, which ends with this object.
 struct ServiceConnection {
   std::unique_ptr<CURLM, decltype(&curl_multi_cleanup)> multi{curl_multi_init(), curl_multi_cleanup};
+  std::unique_ptr<CURL, decltype(&curl_easy_cleanup)> easy{curl_easy_init(), curl_easy_cleanup};
   std::chrono::steady_clock::time_point made_at = std::chrono::steady_clock::now();
 };
 
@@ -62,6 +63,7 @@ class ServiceRequest {
   curl_slist* headers_ = nullptr;
   int payload_fd_ = -1, result_fd_ = -1;
   uint64_t sent_bytes_ = 0, result_bytes_max_ = 0, head_bytes_ = 0;
+  bool has_begun_ = false;
   bool has_head_ = false;  // of the final answer
   Buffer small_payload_;
   std::optional<ServiceAnswer::End> own_end_;  // why a callback has ended the request

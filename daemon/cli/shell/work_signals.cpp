@@ -11,7 +11,7 @@
 
 namespace bellhop {
 
-WorkSignals::WorkSignals(size_t worker_count) {
+WorkSignals::WorkSignals(size_t worker_count) : is_woken_(worker_count) {
   while (wakes_.size() < worker_count) {
     if (!wakes_.emplace_back(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)).is_open()) return;
   }
@@ -35,7 +35,8 @@ unsigned WorkSignals::stops(size_t worker) {
     wake_all();
   }
   eventfd_t wakes = 0;
-  ::eventfd_read(wakes_[worker].get(), &wakes);
+  if (is_woken_[worker]) ::eventfd_read(wakes_[worker].get(), &wakes);
+  is_woken_[worker] = false;
   return std::max(stops_, is_stop_requested_ ? 1U : 0U);
 }
 
@@ -60,11 +61,17 @@ void WorkSignals::wait(size_t worker, uint32_t ms) {
 }
 
 void WorkSignals::wake(size_t worker) {
-  ::eventfd_write(wakes_[worker].get(), 1);
+  const std::lock_guard lock(mutex_);
+  set_woken(worker);
+}
+
+void WorkSignals::set_woken(size_t worker) {
+  if (!is_woken_[worker]) ::eventfd_write(wakes_[worker].get(), 1);
+  is_woken_[worker] = true;
 }
 
 void WorkSignals::wake_all() {
-  for (const FileDescriptor& each : wakes_) ::eventfd_write(each.get(), 1);
+  for (size_t worker = 0; worker < wakes_.size(); ++worker) set_woken(worker);
 }
 
 }  // namespace bellhop

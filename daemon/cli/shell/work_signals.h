@@ -33,11 +33,14 @@ class WorkSignals {
   void wake(size_t worker);
 
  private:
+  // Precondition of both: the mutex is held.
+  void set_woken(size_t worker);
   void wake_all();
 
   FileDescriptor fd_;
   std::vector<FileDescriptor> wakes_;  // an eventfd for each worker
   std::mutex mutex_;                   // guards what follows
+  std::vector<bool> is_woken_;         // which eventfds are readable
   unsigned stops_ = 0;
   bool is_stop_requested_ = false;
 };
