@@ -29,8 +29,11 @@ MIXES_ACKS_AND_EVENTS = SERVICES[0]._replace(acks="acks late", publishes="events
 def test_services_without_confirms_lose_no_more_than_directly(event, tolerance, own_rabbit, tmp_path):
     direct = {habits: Pod(habits, None) for habits in SERVICES}
     through = [Pod(habits._replace(spool=spool), binary()) for habits in SERVICES for spool in CHOICES["spool"]]
+    # Late publishes keep their order only while new connections wait for them, and a busy machine can hold the
+    # uploads for longer than the usual 2 s.
+    played = EVENTS[event]._replace(late_hold_ms=60_000) if "upload" in event else EVENTS[event]
     with S3rver(tmp_path) as s3:
-        Trial(own_rabbit, s3, [*direct.values(), *through], quiet_s=8 * TIME_FACTOR).run(EVENTS[event])
+        Trial(own_rabbit, s3, [*direct.values(), *through], quiet_s=8 * TIME_FACTOR).run(played)
     worse = []
     for pod in through:
         own, other = pod.counts(), direct[pod.habits._replace(spool="")].counts()

@@ -81,6 +81,7 @@ class Event(NamedTuple):
     scratch_size: str = ""  # of a tmpfs for each sidecar, which only root may mount
     stagger_s: float = 0  # between two sidecars' Pod.delay_s, since many starts at once would stall the services
     store_wait_s: int = 60
+    late_hold_ms: int = 2000
 
 
 # After 2 s, a steady publisher's first large body has about seven small ones behind it.

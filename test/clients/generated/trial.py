@@ -104,7 +104,7 @@ class Trial:
                       "stores": {"claims": self.s3.store(endpoint=self.store.endpoint, probe=False)},
                       "claim_check": {"threshold": "1KiB"}, "log": {"level": "error"}}
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-"))
-            env = short_waits(store_outage=event.store_wait_s * 1000)
+            env = short_waits(store_outage=event.store_wait_s * 1000, late_hold=event.late_hold_ms)
             if pod.habits.spool:
                 config["broker"].update(username=user, password="guest")
                 config["listen"][1]["anonymous"] = True
