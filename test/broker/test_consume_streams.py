@@ -5,10 +5,12 @@ import shutil
 import pytest
 
 from support import amqp
+from support.admin import Admin
 from support.bellhop import short_waits
 from support.claims import MISSING, Consumer, body_of, claim, put_object
 from support.fleet import directory, wait_held
 from support.packing import Key, settings
+from support.payloads import claim_headers
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, publish
 
@@ -29,6 +31,10 @@ def stream_of_events(site, daemon):
     return stream
 
 
+def failed_fetches(daemon, store):
+    return Admin(daemon.admin_socket).metrics().get(("bellhop_restores_total", f"result=unavailable,store={store}"), 0)
+
+
 def assert_reads_all(site, consumer, stream):
     for event in EVENTS:
         is_next = consumer.deliver().body == event
@@ -47,6 +53,21 @@ def test_a_late_key_costs_no_event(site, bellhop, tmp_path):
     assert_reads_all(site, consumer, stream)
 
 
+def test_a_late_new_key_costs_no_event_although_an_earlier_payload_is_readable(site, bellhop, tmp_path):
+    old, new = Key.make(tmp_path), Key.make(tmp_path)
+    store = directory(tmp_path / "claims", **settings(old, "~age"))
+    daemon = bellhop({"stores": {"claims": store}, **IMPATIENT})
+    writer = bellhop({"stores": {"claims": {**store, **settings(new, "~age")}}})
+    stream = site.queue("stream")
+    channels = [site.channel(daemon.socket), site.channel(writer.socket)]
+    for number, event in enumerate(EVENTS):
+        assert publish(channels[number > 0], "", stream, event) == "ack"
+    consumer = reader(site, daemon, stream)
+    wait_held(daemon, len(EVENTS) // 2 - 1)
+    daemon.reconfigure(stores={"claims": {**store, "encrypt": {"identities": [old.identity, new.identity]}}})
+    assert_reads_all(site, consumer, stream)
+
+
 def test_a_reader_without_a_key_needs_no_payloads(site, bellhop, tmp_path):
     store = directory(tmp_path / "claims", **settings(Key.make(tmp_path), "~age", reads=False))
     daemon = bellhop({"stores": {"claims": store}, "queues": [{"match": "#", "payload": "none"}]})
@@ -62,6 +83,31 @@ def test_a_long_outage_of_the_store_costs_neither_an_event_nor_the_channel(site,
     wait_held(daemon, len(EVENTS) // 2)
     away.rename(daemon.store_path)
     assert_reads_all(site, consumer, stream)
+
+
+def test_a_payload_of_another_store_ends_no_hold_in_an_outage(site, bellhop, tmp_path):
+    stores = {each: directory(tmp_path / each) for each in ("away", "well")}
+    daemon, stream = bellhop({"stores": stores, "claim_check": {"store": "well"}, **IMPATIENT}), site.queue("stream")
+    for store in stores:
+        key = put_object(tmp_path / store, store.encode())
+        site.put(stream, claim(key), headers=claim_headers(key, store=store))
+    moved = (tmp_path / "away").rename(tmp_path / "moved")
+    consumer = reader(site, daemon, stream)
+    # The third try follows one that has failed after the other payload was read.
+    wait_until(lambda: failed_fetches(daemon, "away") >= 3 or site.count(f"{stream}.parked"), TIMEOUT_S, "three tries")
+    moved.rename(tmp_path / "away")
+    assert consumer.bodies(2) == [b"away", b"well"]
+
+
+def test_an_expired_payload_stops_no_reader_that_has_another_name_for_its_store(site, bellhop):
+    writer, stream = bellhop(), site.queue("stream")
+    assert publish(site.channel(writer.socket), "", stream, EVENTS[0]) == "ack"
+    site.put(stream, b"small")
+    [key] = writer.objects()
+    (writer.store_path / key).unlink()
+    daemon = bellhop({"stores": {"renamed": directory(writer.store_path)}, **IMPATIENT})
+    assert reader(site, daemon, stream).deliver().body == b"small"
+    assert site.count(f"{stream}.parked") == 1
 
 
 def test_a_reader_with_the_wrong_store_parks_nothing(site, bellhop, tmp_path):
@@ -99,11 +145,13 @@ def test_a_refused_park_closes_the_channel_before_the_next_event(site, bellhop):
     assert closed.value.code == 541
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError,
-                   reason="only a later stored payload within the prefetch ends the hold of a stream's event")
-def test_an_unreadable_event_does_not_stop_the_small_events_behind_it(site, bellhop):
-    daemon, stream = bellhop(IMPATIENT), site.queue("stream")
+@pytest.mark.parametrize("keys", [{"stores": ["claims"]}, pytest.param({}, marks=pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="a store that was removed looks like one that is late"))],
+    ids=["declared", "undeclared"])
+def test_an_event_of_a_removed_store_does_not_stop_the_small_events_behind_it(site, bellhop, keys):
+    daemon, stream = bellhop({"consume": {"hold_max": "1ms", **keys}}), site.queue("stream")
     site.put(stream, claim(MISSING), headers=OF_ANOTHER_STORE)
     site.put(stream, b"small")
-    reader(site, daemon, stream)
-    wait_until(lambda: site.count(f"{stream}.parked") == 1, 2, "the park of the unreadable event")
+    consumer = reader(site, daemon, stream)
+    assert consumer.deliver(timeout=TIMEOUT_S if keys else 2).body == b"small"
+    assert site.count(f"{stream}.parked") == 1
