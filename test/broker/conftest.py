@@ -4,12 +4,14 @@
                  daemon, and its client with a channel in confirm mode (support/publishing.py); confirm=False, env=...
     held_up      the same, with a daemon whose disk is behind `gate`
     http_shop    a factory of pipelines that HTTP clients serve (support/http_shop.py)
+    own_site     like `site`, but in a virtual host that no other test has used
 """
 
 import pytest
 
 from support.http_shop import HttpShop
 from support.publishing import declare, publisher
+from support.runs import fresh_site
 
 
 @pytest.fixture
@@ -31,6 +33,15 @@ def http_shop(request, door, broker, name):
         return shop
 
     return start
+
+
+@pytest.fixture
+def own_site(rabbit, name, bellhop):
+    with fresh_site(rabbit, name) as made:
+        yield made
+        made.close()
+        for daemon in bellhop.running:  # or they would declare the stream while its virtual host is deleted
+            daemon.stop()
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from support.bellhop import binary, run_cli
 from support.fleet import directory
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, fill, publish, verdict
-from support.runs import STREAM, event_line, fresh_site, run_of
+from support.runs import STREAM, event_line, run_of
 from support.s3 import S3rver
 from support.store_kinds import S3Kind
 
@@ -21,12 +21,8 @@ PUBLISHES = {"advance": "publish"}
 
 
 @pytest.fixture
-def site(rabbit, name, bellhop):
-    with fresh_site(rabbit, name) as made:
-        yield made
-        made.close()
-        for daemon in bellhop.running:  # or they would declare the stream while its virtual host is deleted
-            daemon.stop()
+def site(own_site):
+    return own_site
 
 
 def wait_events(line, word, count):

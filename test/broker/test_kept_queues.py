@@ -12,7 +12,6 @@ from support.claims import MISSING, claim
 from support.http import Door
 from support.rabbitmq import wait_until
 from support.retries import TIMEOUT_S, nack, verdict
-from support.runs import fresh_site
 from support.stuck_shop import broker_of
 
 UNLIMITED = {"x-queue-type": "quorum", "x-delivery-limit": 2**31 - 1}
@@ -20,12 +19,8 @@ CLASSIC = {"x-queue-type": "classic"}
 
 
 @pytest.fixture
-def site(rabbit, name, bellhop):
-    with fresh_site(rabbit, name) as made:
-        yield made
-        made.close()
-        for daemon in bellhop.running:
-            daemon.stop()
+def site(own_site):
+    return own_site
 
 
 def cli(daemon, *words, code=0):

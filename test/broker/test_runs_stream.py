@@ -22,12 +22,8 @@ HOUR_MS = 3_600_000
 
 
 @pytest.fixture
-def site(rabbit, name, bellhop):
-    with fresh_site(rabbit, name) as made:
-        yield made
-        made.close()
-        for daemon in bellhop.running:  # or they would declare the stream while its virtual host is deleted
-            daemon.stop()
+def site(own_site):
+    return own_site
 
 
 @pytest.fixture
