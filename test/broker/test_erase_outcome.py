@@ -105,6 +105,30 @@ def test_a_failed_message_leads_to_a_run_that_the_stream_has_forgotten(fleet, si
     line.wait("b.dlq", 0)
 
 
+def test_all_reads_the_queues_again_only_for_a_further_run(fleet, site, tmp_path):
+    line = fleet({}, track=True)
+    site.direct.declare(line.queue("a.dlq"), durable=True, arguments={"x-queue-type": "quorum"})
+    site.put(line.queue("a.dlq"), b"stranger")
+
+    def fail_job(number, customer):
+        line.start(document(number, "original"), message_id=f"job-{number}", correlation_id=customer)
+        assert verdict(line.channel, "bellhop.fail", line.take("a")) == "ack"
+        wait_events(line, f"job-{number}", 2)
+    fail_job(0, "ana")
+    fail_job(1, "bo")
+    erase(line, "ana", "--all")
+    # Each reading counts against a delivery limit.
+    stranger = line.raw("a.dlq")
+    assert stranger.headers.get("x-acquired-count", stranger.headers.get("x-delivery-count")) == 1
+
+    site.direct.call("queue.delete", queue=STREAM)
+    fail_job(2, "bo")
+    for words in ["--dry-run"], []:
+        said = json.loads(erase(line, "bo", "--all", "--json", *words).stdout)
+        assert (said["payloads"], said["messages"], len(said["ids"][0]["runs"])) == (2, 2, 2)
+    assert payloads(tmp_path / "claims") == []
+
+
 @pytest.mark.parametrize("track, store, words", [(True, "results", "lacks"), (False, "claims", "another place")])
 def test_a_payload_in_an_unknown_store_keeps_its_failed_message(fleet, site, tmp_path, track, store, words):
     line = fleet(PUBLISHES, {}, track=track)

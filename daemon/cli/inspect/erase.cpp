@@ -54,6 +54,19 @@ std::vector<std::string> words_of(const std::vector<ErasedId>& ids) {
   return ids | std::views::transform(&ErasedId::id) | std::ranges::to<std::vector>();
 }
 
+// With --all, an id also selects the runs of the failed messages that have it, unless it is a tracked run's.
+// Returns the runs that it adds.
+std::vector<std::string> add_runs_of_messages(std::vector<ErasedId>& ids, const RunMessages& messages,
+                                              const NamedRuns& named) {
+  std::set<std::string> added;
+  for (ErasedId& each : ids) {
+    if (!each.refusal.empty() || named.records.contains(each.id)) continue;
+    each.runs.append_range(messages.others_with(each.id).runs);
+    added.insert_range(messages.others_with(each.id).runs);
+  }
+  return {added.begin(), added.end()};
+}
+
 class Erasure {
  public:
   Erasure(const std::shared_ptr<const config::Config>& config, const EraseOptions& options,
@@ -67,21 +80,18 @@ class Erasure {
         payloads_(runs_, options.progress),
         messages_(config, runs_, words_of(ids_), visit_options_of(options), err) {
     for (const config::Store& store : config_.stores) payloads_.list(store, true);
-    for (const std::string& run : runs_) {
-      if (const RunRecord* const record = record_of_run(run, named_))
-        payloads_.compare_servers(run, record->stores);
-    }
+    compare_servers(runs_);
   }
 
   // Before run(), it has no messages.
   ErasedCounts counts() const { return counts_of(runs_); }
   const std::vector<std::string>& problems_of_stores() const { return payloads_.problems(); }
 
-  // The payloads go first, so that a message which a worker has just parked for lack of one goes too.
-  void run() {
-    payloads_.erase(options_.dry_run);
-    is_done_ = !options_.dry_run;
-    messages_.erase(payloads_, options_.dry_run);
+  // Each reading counts against a quorum queue's delivery limit, so the queues are read a second time only if
+  // they have shown further runs. Precondition for `adds_runs`: --all was given, and nobody was asked.
+  void run(bool adds_runs) {
+    erase_listed();
+    if (adds_runs && is_interrupted == 0) erase_runs_of_messages();
     payloads_.ask_about_deleted(stores_of_runs(), options_.dry_run);
   }
 
@@ -117,6 +127,30 @@ class Erasure {
   }
 
  private:
+  void compare_servers(const std::vector<std::string>& runs) {
+    for (const std::string& run : runs) {
+      if (const RunRecord* const record = record_of_run(run, named_))
+        payloads_.compare_servers(run, record->stores);
+    }
+  }
+
+  // The payloads go first, so that a message which a worker has just parked for lack of one goes too.
+  void erase_listed() {
+    payloads_.erase(options_.dry_run);
+    is_done_ = !options_.dry_run;
+    messages_.erase(payloads_, options_.dry_run);
+  }
+
+  void erase_runs_of_messages() {
+    const std::vector<std::string> added = add_runs_of_messages(ids_, messages_, named_);
+    if (added.empty()) return;
+    runs_ = runs_of_all(ids_);
+    payloads_.add_runs(added);
+    compare_servers(added);
+    messages_.add_runs(added);
+    erase_listed();
+  }
+
   nlohmann::ordered_json json_of_id(const ErasedId& each) const {
     using Json = nlohmann::ordered_json;
     Json out{{"id", json_text(each.id)},
@@ -295,8 +329,8 @@ class Erasure {
   const EraseOptions& options_;
   const NamedRuns& named_;
   const bool has_read_stream_;
-  const std::vector<ErasedId> ids_;
-  const std::vector<std::string> runs_;
+  std::vector<ErasedId> ids_;
+  std::vector<std::string> runs_;
   RunPayloads payloads_;
   RunMessages messages_;
   bool is_done_ = false;  // so only the payloads that have gone count
@@ -309,7 +343,6 @@ struct Survey {
   std::vector<std::string> problems = {};
 };
 
-// With --all, an id also selects the runs of the failed messages that have it, unless it is a tracked run's.
 Survey survey_queues(const std::shared_ptr<const config::Config>& config, const EraseOptions& options,
                      const NamedRuns& named, std::vector<ErasedId>& ids, std::ostream& err) {
   const std::vector<std::string> runs = runs_of_all(ids);
@@ -319,13 +352,10 @@ Survey survey_queues(const std::shared_ptr<const config::Config>& config, const 
   for (const std::string& run : runs) {
     for (const auto& [queue, count] : messages.of_run(run)) survey.messages += count;
   }
-  for (ErasedId& each : ids) {
+  for (const ErasedId& each : ids) {
     if (!each.refusal.empty()) survey.problems.push_back(each.refusal);
-    if (!options.all || !each.refusal.empty() || named.records.contains(each.id)) continue;
-    const std::set<std::string>& others = messages.others_with(each.id).runs;
-    each.runs.append_range(others);
-    survey.has_added_runs |= !others.empty();
   }
+  survey.has_added_runs = options.all && !add_runs_of_messages(ids, messages, named).empty();
   return survey;
 }
 
@@ -374,11 +404,11 @@ int erase_runs(const config::Source& source, const EraseOptions& options, std::i
   for (const std::string& id : ids.value())
     chosen.push_back(choose_runs(id, known, options.all, options.force));
 
-  const Survey survey = asks || options.all ? survey_queues(config, options, known, chosen, err) : Survey{};
+  const Survey survey = asks ? survey_queues(config, options, known, chosen, err) : Survey{};
   if (is_interrupted != 0) return fail_with(1, err, "nothing was erased");
   Erasure erasure(config, options, known, named.ok(), std::move(chosen), err);
   if (const auto code = asks ? ask_before_erasing(erasure, survey, in, err) : std::nullopt) return *code;
-  erasure.run();
+  erasure.run(options.all && !asks);
   std::vector<std::string> problems = erasure.problems();
   if (!named) problems.push_back("restarted runs were not followed: " + named.error());
   if (options.json)

@@ -63,8 +63,18 @@ RunMessages::RunMessages(std::shared_ptr<const config::Config> config, const std
   visit_.count = UINT64_MAX;
   visit_.prints_each = false;
   visit_.needs_queue = true;
-  for (const std::string& run : runs) found_[prefixes_[run] = key_prefix_of_run(run)];
   for (const std::string& id : ids) others_[id];
+  add_runs(runs);
+}
+
+// The next visit meets again whatever has stayed in the queues.
+void RunMessages::add_runs(const std::vector<std::string>& runs) {
+  for (const std::string& run : runs) prefixes_[run] = key_prefix_of_run(run);
+  if (!has_removed_) found_.clear();
+  for (const auto& [run, prefix] : prefixes_) found_[prefix];
+  for (auto& [id, others] : others_) others = {};
+  kept_.clear();
+  problems_.clear();
 }
 
 const std::map<std::string, uint64_t>& RunMessages::of_run(const std::string& run) const {
@@ -116,6 +126,7 @@ std::vector<std::string> RunMessages::queues_to_read() {
 
 void RunMessages::visit(const RunPayloads* payloads, Visited fate) {
   if (prefixes_.empty()) return;
+  has_removed_ = fate == Visited::goes;
   for (const std::string& queue : queues_to_read()) {
     if (is_interrupted == 0) visit_one(queue, payloads, fate);
   }

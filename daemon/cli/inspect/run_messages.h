@@ -29,12 +29,13 @@ class RunMessages {
   RunMessages(std::shared_ptr<const config::Config> config, const std::vector<std::string>& runs,
               const std::vector<std::string>& ids, VisitOptions visit, std::ostream& err);
 
-  // Call one of these two, once. Each reads each queue once.
+  // Call one of these two, once, and again only after add_runs(). Each reads each queue once.
   void count() { visit(nullptr, Visited::stays); }
   // After the payloads have been erased.
   void erase(const RunPayloads& payloads, bool dry_run) {
     visit(&payloads, dry_run ? Visited::stays : Visited::goes);
   }
+  void add_runs(const std::vector<std::string>& runs);
 
   // By queue, without those that must stay.
   const std::map<std::string, uint64_t>& of_run(const std::string& run) const;
@@ -62,9 +63,10 @@ class RunMessages {
   std::ostream& err_;
   std::map<std::string, std::string, std::less<>> prefixes_;      // by run
   std::map<std::string, std::map<std::string, uint64_t>> found_;  // by prefix and queue; it has all prefixes
-  std::set<std::string> kept_;                                    // prefixes
-  std::map<std::string, OtherMessages, std::less<>> others_;      // it has all ids
-  std::optional<Result<std::unique_ptr<ObjectSearch>>> search_;   // opened for the first foreign key
+  bool has_removed_ = false;    // the messages in `found_` have left their queues
+  std::set<std::string> kept_;  // prefixes
+  std::map<std::string, OtherMessages, std::less<>> others_;     // it has all ids
+  std::optional<Result<std::unique_ptr<ObjectSearch>>> search_;  // opened for the first foreign key
   std::vector<std::string> problems_;
 };
 

@@ -25,6 +25,11 @@ std::string key_or_name_of(const RunObject& object) {
 }  // namespace
 
 RunPayloads::RunPayloads(const std::vector<std::string>& runs, std::ostream* progress) : progress_(progress) {
+  search_for(runs);
+}
+
+void RunPayloads::search_for(const std::vector<std::string>& runs) {
+  search_.prefixes.clear();
   for (const std::string& run : runs) {
     if (!run.empty()) search_.prefixes.insert(key_prefix_of_run(run));
   }
@@ -43,25 +48,41 @@ void RunPayloads::take(InStore& store, RunObjects found) {
   progress_.clear();
   store.objects = std::move(found.objects);
   std::ranges::sort(store.objects, {}, &RunObject::prefix);
-  for (const std::string& problem : found.problems)
-    problems_.push_back("store '" + store.driver->store.name + "': " + problem);
+  for (const std::string& problem : found.problems) {
+    std::string text = "store '" + store.driver->store.name + "': " + problem;
+    if (!std::ranges::contains(problems_, text)) problems_.push_back(std::move(text));
+  }
+}
+
+RunObjects RunPayloads::find_in(const InStore& store) {
+  search_.show_count = [this, &store](uint64_t count) {
+    progress_.show([&] {
+      return fmt::format("store '{}': {} of {} listed", store.driver->store.name, count,
+                         counted(search_.prefixes.size(), "run"));
+    });
+  };
+  return store.driver->find_runs(search_);
 }
 
 void RunPayloads::list(const config::Store& store, bool wants_unfinished) {
   if (search_.prefixes.empty()) return;
   search_.wants_unfinished = wants_unfinished;
-  search_.show_count = [this, &store](uint64_t count) {
-    progress_.show([&] {
-      return fmt::format("store '{}': {} of {} listed", store.name, count,
-                         counted(search_.prefixes.size(), "run"));
-    });
-  };
   InStore& added = stores_.emplace_back(InStore{driver_of(store), {}});
-  RunObjects found = added.driver->find_runs(search_);
+  RunObjects found = find_in(added);
   added.place = found.place;
   added.endpoint = found.endpoint;
   added.is_searched = found.problems.empty();
   take(added, std::move(found));
+}
+
+void RunPayloads::add_runs(const std::vector<std::string>& runs) {
+  search_for(runs);
+  for (InStore& store : stores_) {
+    RunObjects found = find_in(store);
+    store.is_searched &= found.problems.empty();
+    found.objects.append_range(store.objects);
+    take(store, std::move(found));
+  }
 }
 
 void RunPayloads::compare_servers(const std::string& run, const std::vector<proto::PayloadStore>& history) {

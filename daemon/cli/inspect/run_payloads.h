@@ -28,11 +28,13 @@ class RunPayloads {
   RunPayloads(const std::vector<std::string>& runs, std::ostream* progress);
 
   void list(const config::Store& store, bool wants_unfinished = false);
+  // Lists these runs too, in the same stores. Precondition: none of them has been listed.
+  void add_runs(const std::vector<std::string>& runs);
   // After list(). A bucket's id leaves out its server. So a bucket that the run's history names is in doubt,
   // unless it has an object of the run, or its payloads were stored through the same endpoint.
   void compare_servers(const std::string& run, const std::vector<proto::PayloadStore>& history);
   std::set<std::string> stores_in_doubt(const std::string& run) const;
-  // Erases all that was listed. A dry run only asks the stores whether they would keep it.
+  // Erases all that was listed. A dry run only asks the stores whether they would keep it. May be repeated.
   void erase(bool dry_run);
 
   // After erase(). Asks each other store whether it keeps deleted payloads, if `may_have_had` names it. That
@@ -61,6 +63,8 @@ class RunPayloads {
     bool may_be(const proto::PayloadStore& named) const;
     std::span<const RunObject> objects_with(const std::string& prefix) const;
   };
+  void search_for(const std::vector<std::string>& runs);
+  RunObjects find_in(const InStore& store);
   void take(InStore& store, RunObjects found);
 
   RunSearch search_;
