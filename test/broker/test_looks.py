@@ -407,12 +407,14 @@ def test_a_search_beside_a_consumer_says_what_it_may_miss(letters, site, kind, s
 
 def test_discard_by_id_succeeds_beside_a_consumer_if_it_finds_the_message(letters, site):
     queue = letters("classic")
-    queue.put(ids(6))
+    queue.put(ids(6), correlation_id="ana")
     site.direct.call("basic.qos", prefetch_count=1)
     site.direct.call("basic.consume", queue=queue.dead)
     site.wait_count(queue.dead, 5)
     assert queue.json("discard", "--id", "m4", "--yes")["discarded"] == 1
     assert queue.json("discard", "--id", "m4", "--yes", code=1)["discarded"] == 0
+    # The consumer holds one more with this id.
+    assert queue.json("discard", "--id", "ana", "--yes", code=1)["discarded"] == 4
 
 
 @contextlib.contextmanager

@@ -12,6 +12,7 @@
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/queue_summary.h"
 #include "daemon/cli/inspect/words.h"
+#include "proto/routing_slip.h"
 
 namespace bellhop {
 
@@ -24,17 +25,17 @@ class Discarding {
     if (visit_.count == 0) visit_.count = UINT64_MAX;
     visit_.prints_each = false;
     visit_.needs_queue = true;
-    if (names_message()) visit_.is_incomplete = &is_incomplete_;
+    visit_.is_incomplete = &is_incomplete_;
   }
 
   // Changes nothing. A later run() takes only the messages that were counted here.
   int count(QueueSummary& summary) {
     uint64_t selected = 0;
-    if (!options_.dry_run) visit_.is_incomplete = &is_incomplete_;
     const int code = visit_queue(
         *config_, visit_, err_, [](const VisitedQueue&) {},
         [&](const MessageView& view, uint64_t) {
           ++selected;
+          has_found_named_ |= is_named(view);
           if (!options_.dry_run) shown_.add(view.message());
           summary.add(view);
           return Visited::stays;
@@ -45,7 +46,7 @@ class Discarding {
     return code;
   }
   uint64_t selected() const { return visit_.count; }
-  bool is_incomplete() const { return !names_message() && (was_count_incomplete_ || is_incomplete_); }
+  bool is_incomplete() const { return !has_found_named_ && (was_count_incomplete_ || is_incomplete_); }
 
   int run(Archive* archive) {
     const config::RoutingTable routing(config_);
@@ -73,6 +74,7 @@ class Discarding {
             return Visited::stays;
           }
           ++discarded_;
+          has_found_named_ |= is_named(view);
           if (search && view.claim())
             search.value()->note_left(*view.claim(), view.fields(), visit_.queue,
                                       FailedStay::Event::discarded);
@@ -105,8 +107,12 @@ class Discarding {
   }
 
  private:
-  // Then it is enough to find the message, whatever the queue's consumers hold.
-  bool names_message() const { return visit_.selector.options().id.has_value(); }
+  // Then it is enough to have found the message, whatever the queue's consumers hold. A correlation id does
+  // not count, because they may hold further messages with it.
+  bool is_named(const MessageView& view) const {
+    const std::optional<std::string>& id = visit_.selector.options().id;
+    return id && (id == view.header().text(proto::message_id) || id == view.text_of(proto::slip_id_header));
+  }
 
   const std::shared_ptr<const config::Config> config_;
   const DiscardOptions& options_;
@@ -114,7 +120,7 @@ class Discarding {
   std::ostream& err_;
   MessageSet shown_;
   uint64_t discarded_ = 0, staying_ = 0;
-  bool is_incomplete_ = false, was_count_incomplete_ = false;
+  bool is_incomplete_ = false, was_count_incomplete_ = false, has_found_named_ = false;
 };
 
 }  // namespace

@@ -37,9 +37,9 @@
 //     the limit: up to 256, or one while messages are being copied. On 4.3 it also drops those whose count
 //     equals the limit. While an alarm blocks a copy, every stop has that effect.
 // 12. The scan misses messages that consumers hold, or that leave the queue meanwhile. `where`, `replay` and
-//     `discard` then exit with 1, except for a `discard --id` that has found its message. So does `peek` if
-//     --id, --reason or --group has found nothing. Messages that another program holds from a basic.get on a
-//     classic queue are missed without a warning.
+//     `discard` then exit with 1, unless `discard --id` has found a message id or a run id. So does `peek`
+//     if --id, --reason or --group has found nothing. Messages that another program holds from a basic.get on
+//     a classic queue are missed without a warning.
 //
 // For rule 2, a queue is short if it has no consumers, and fewer than 256 messages are behind the copied one.
 // Rule 5 applies if none of the returned messages reappears and they have no TTL. It parks up to 256 MiB, and
