@@ -132,13 +132,19 @@ def test_a_file_without_keys_sends_nothing_until_it_has_the_recipients(desk, sto
     assert here.suffixes("own") == [".age"] * 2 and here.consumer.deliver().body == body
 
 
-def test_a_saved_payload_that_is_stored_again_in_the_clear_is_a_warning(desk, store, key, tmp_path):
-    here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age")),
-                 "failed": store("failed", encrypt={"identities": [key.identity]})}, failed_store="failed")
+@pytest.mark.parametrize("kind", ["identities", "recipients"])
+def test_a_saved_payload_is_stored_again_encrypted_or_not_at_all(desk, store, key, tmp_path, kind):
+    here = desk({"plain": store("plain"), "own": store("own", **settings(key, "~age"))})
     here.run("discard", here.dead, "--all", "--yes", "--save", tmp_path / "saved")
-    for each in list(tmp_path.glob("*/*.age")):
+    for each in list(tmp_path.glob("own/*.age")):
         each.unlink()
-    assert "is stored again unencrypted" in here.run("replay", "--from", tmp_path / "saved")
+    here.use_stores(own=store("own"))
+    for words in ["--dry-run"], []:
+        assert "encrypt.recipients" in here.run("replay", "--from", tmp_path / "saved", *words, code=1)
+    assert here.suffixes("plain") == here.suffixes("own") == []
+    here.use_stores(own=store("own", encrypt={kind: [key.identity if kind == "identities" else key.recipient]}))
+    here.run("replay", "--from", tmp_path / "saved")
+    assert here.suffixes("own") == [".age"] and here.consumer.deliver().body == b"wrong"
 
 
 def test_nothing_is_sent_if_the_own_store_refuses_the_correction(desk, store, key, tmp_path):

@@ -144,14 +144,8 @@ class Replaying {
       if (!item.goes) continue;
       const config::Plan& plan =
           routing_.find(item.way.to.exchange, item.way.to.routing_key, MessageView(item.message).fields());
-      const bool was_encrypted = has_encrypted_payload(MessageView(item.message));
       const auto restored = folder_->restore_payload(item.message, plan.claim_check, search_,
                                                      connection_.frame_bytes_max(), options_.dry_run);
-      if (restored && was_encrypted && !has_encrypted_payload(MessageView(item.message)))
-        print_problem(err_,
-                      fmt::format("warning: the payload of message {} was encrypted, but is stored again "
-                                  "unencrypted, because its store has no encrypt.recipients",
-                                  item.number));
       if (restored)
         address(item);  // its header has changed
       else

@@ -16,7 +16,7 @@
 #include "config/queue_names.h"
 #include "daemon/broker/declarations.h"
 #include "daemon/claims/payload_hash.h"
-#include "daemon/cli/inspect/correction.h"
+#include "daemon/cli/inspect/body_placement.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/read_fully.h"
@@ -186,8 +186,8 @@ Result<Incoming> SavedFolder::read(uint64_t tag) const {
   return message;
 }
 
-Result<void> SavedFolder::restore_payload(Incoming& message, config::ClaimCheck rule, ObjectSearch& search,
-                                          size_t frame_bytes_max, bool dry_run) const {
+Result<void> SavedFolder::restore_payload(Incoming& message, const config::ClaimCheck& rule,
+                                          ObjectSearch& search, size_t frame_bytes_max, bool dry_run) const {
   const std::string path = path_of(message.tag, ".payload");
   const MessageView view(message);
   const auto saved = parse(message.tag);
@@ -206,16 +206,15 @@ Result<void> SavedFolder::restore_payload(Incoming& message, config::ClaimCheck 
     put(message.body, payload.value());
   } else if (!ClaimReport{claim->key, search.find({*claim}).front(), claim->headers.expected, {}}.is_good()) {
     if (!payload) return Error{"it was saved without its payload, and no store can supply that now"};
-    if (search.store_named(claim->headers.store) != nullptr) rule.store = claim->headers.store;
-    if (search.store_named(rule.store) == nullptr)
-      return Error{"it is a claim, and the configuration has no store for it"};
-    if (dry_run) return {};
-    rule.enabled = true;
-    rule.threshold_bytes = 0;
+    ClaimStore* store = search.store_named(claim->headers.store);
+    if (store == nullptr) store = search.store_named(rule.store);
+    if (store == nullptr) return Error{"it is a claim, and the configuration has no store for it"};
     auto upload = Correction::of(path, {}, UINT64_MAX);
     if (!upload) return Error{upload.error()};
     upload.value().belong_to(header_text(view.fields(), proto::slip_id_header));
-    if (auto stored = upload.value().load_body(rule, search); !stored) return stored;
+    if (const auto stored = store_in_place_of(view, upload.value(), *store, search, dry_run); !stored)
+      return Error{"its payload must be stored again, but store '" + store->name() + "' " + stored.error()};
+    if (dry_run) return {};
     message.body.assign(upload.value().body().begin(), upload.value().body().end());
     from = upload.value().corrected(message.header, frame_bytes_max);
     if (claim->headers.has_amqp10_type) proto::put_field(fields, claim_type_header, amqp10_type);

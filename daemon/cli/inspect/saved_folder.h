@@ -44,8 +44,9 @@ class SavedFolder {
   // Its body stays empty until restore_payload(), unless it is a claim. An error names the file.
   Result<Incoming> read(uint64_t tag) const;
   // Verifies the payload's file and gives the message its body. A claim whose object is gone gets a new one,
-  // in its old store or else that of `rule`, unless this is a dry run. Waits.
-  Result<void> restore_payload(Incoming& message, config::ClaimCheck rule, ObjectSearch& search,
+  // in its old store or else that of `rule`, unless this is a dry run. An encrypted one stays encrypted.
+  // Waits.
+  Result<void> restore_payload(Incoming& message, const config::ClaimCheck& rule, ObjectSearch& search,
                                size_t frame_bytes_max, bool dry_run) const;
   // Renames its NNNN.json, so that no later replay sends it again.
   Result<void> mark_replayed(uint64_t tag) const;
