@@ -51,7 +51,7 @@ HttpAnswer Endpoints::answer(const HttpRequest& request) {
 
 std::optional<HttpAnswer> Endpoints::look(const HttpRequest& request) {
   if (request.path == "/healthz") return HttpAnswer{200, "ok\n"};
-  if (request.path == "/readyz") return ready(request.is_verbose);
+  if (request.path == "/readyz") return ready(request);
   if (request.path == "/metrics") return HttpAnswer{200, exposition(sources_), exposition_type};
   if (request.path == "/paths" && request.may_act) return HttpAnswer{200, sources_.paths, "application/json"};
   if (request.path == "/status") return status(request);
@@ -115,14 +115,14 @@ HttpAnswer Endpoints::runs(const HttpRequest& request) {
   });
 }
 
-HttpAnswer Endpoints::ready(bool verbose) const {
+HttpAnswer Endpoints::ready(const HttpRequest& request) const {
   bool ok = true;
   std::string lines;
-  for (const ReadyCheck& check : ready_checks(sources_)) {
+  for (const ReadyCheck& check : ready_checks(sources_, request.may_act)) {
     ok = ok && check.ok;
-    if (verbose || !check.ok)
-      lines +=
-          std::string(check.ok ? "[+] " : "[-] ") + check.name + ": " + printable_line(check.text) + "\n";
+    if (check.ok && !request.is_verbose) continue;
+    const std::string text = check.text + (check.reason.empty() ? "" : "; latest error: " + check.reason);
+    lines += std::string(check.ok ? "[+] " : "[-] ") + check.name + ": " + printable_line(text) + "\n";
   }
   return {ok ? 200U : 503U, lines + (ok ? "ready\n" : "not ready\n")};
 }

@@ -53,7 +53,7 @@ class Endpoints {
   HttpAnswer status(const HttpRequest& request);
   HttpAnswer runs(const HttpRequest& request);
   std::optional<HttpAnswer> act(const HttpRequest& request) const;
-  HttpAnswer ready(bool verbose) const;
+  HttpAnswer ready(const HttpRequest& request) const;
   HttpAnswer change_log_level(const std::string& wanted) const;
   HttpAnswer drain() const;
   HttpAnswer reload() const;

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import time
+import urllib.parse
 
 import pytest
 
@@ -118,7 +119,7 @@ def test_it_says_what_is_wrong(watched, browse):
 
 def test_a_stores_error_is_shown_only_by_the_admin_socket(watched, broker, name, browser, tmp_path):
     store = {"type": "filesystem", "path": str(tmp_path / "unmounted"), "retention": "1d"}
-    daemon, admin, url = watched({"stores": {"claims": store}})
+    daemon, _, url = watched({"stores": {"claims": store}})
     declare(broker, name())
     up = publisher(daemon)
     for tags, state in ((), "not available since the start"), ((1, 2, 3), "its last three operations failed"):
@@ -127,13 +128,16 @@ def test_a_stores_error_is_shown_only_by_the_admin_socket(watched, broker, name,
             up.channel.expect("basic.nack", delivery_tag=tag)
         said = " ".join(run_cli("status", "--socket", daemon.admin_socket).stdout.split())
         assert re.search(rf"{state}; next: `bellhop doctor` latest error: [^`]*No such file", said), said
+        said = run_cli("health", "--ready", "--socket", daemon.admin_socket).stderr
+        assert re.search(rf"{state}; latest error: .*No such file", said), said
     with forwarded(daemon.admin_socket) as own_url:
         for address, shows_error in (own_url, True), (url, False):
             browser.open(address)
             browser.wait("document.querySelector('main')?.hidden === false")
             [problem] = [each for each in browser.texts("#trouble li") if state in each]
             assert ("No such file" in problem, "the log says why" in problem) == (shows_error, not shows_error)
-    assert "No such file" not in admin.get("/readyz").body
+    said = Admin(("127.0.0.1", urllib.parse.urlsplit(url).port)).get("/readyz").body
+    assert "the log says why" in said and "No such file" not in said
 
 
 def test_a_publishers_page_has_no_counts_of_steps(watched, browser, name):
