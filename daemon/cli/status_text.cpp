@@ -257,10 +257,13 @@ std::string sessions(const Json& status) {
   if (status.at("sessions").empty()) return "\n  no client is connected\n";
   std::vector<Row> rows{{"session", "id", "channels", "unconfirmed", "held", "seconds"}};
   for (const Json& session : status.at("sessions")) {
-    const auto client = session.at("client").get<std::string>();
-    rows.push_back({client.empty() ? session.at("peer").get<std::string>() : client, count(session.at("id")),
-                    count(session.at("channels")), count(session.at("unconfirmed")),
-                    count(session.at("held")), count(session.at("age_seconds"))});
+    auto name = session.at("client").get<std::string>();
+    if (name.empty()) name = session.at("peer").get<std::string>();
+    if (const Json queue = session.value("queue", Json()); !queue.is_null())
+      name += " for " + queue.get<std::string>();
+    rows.push_back({name, count(session.at("id")), count(session.at("channels")),
+                    count(session.at("unconfirmed")), count(session.at("held")),
+                    count(session.at("age_seconds"))});
   }
   return "\n" + text_table(rows);
 }

@@ -111,6 +111,11 @@ void SessionMeter::set_client(std::string_view name) {
   client_ = name.substr(0, client_bytes_max);
 }
 
+void SessionMeter::set_queue(std::string_view name) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  queue_ = name;
+}
+
 void SessionMeter::set_long_waits(const LongWaits& waits) {
   const std::lock_guard<std::mutex> lock(mutex_);
   long_waits_ = waits;
@@ -123,9 +128,11 @@ std::string SessionMeter::client() const {
 
 SessionLine SessionMeter::line() const {
   const auto age = std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - began_);
+  const std::lock_guard<std::mutex> lock(mutex_);
   return {.id = id_,
-          .client = client(),
+          .client = client_,
           .peer = peer_,
+          .queue = queue_,
           .door = door_,
           .channels = channels.value(),
           .unconfirmed = unconfirmed.value(),

@@ -108,6 +108,7 @@ struct Totals {
 struct SessionLine {
   uint64_t id = 0;
   std::string client, peer;
+  std::string queue;  // whose HTTP receives it carries, or carried last
   Door door = Door::unix_socket;
   uint64_t channels = 0, unconfirmed = 0, held = 0;
   uint64_t age_s = 0;
@@ -199,6 +200,8 @@ class SessionMeter {
   }
   // The client's own name for its connection.
   void set_client(std::string_view name);
+  // Only of a session that carries a queue's HTTP receives. An idle one may move on to another queue.
+  void set_queue(std::string_view name);
   void set_long_waits(const LongWaits& waits);
   WaitClock& waits(WaitDirection direction) { return waits_[static_cast<size_t>(direction)]; }
   void ends(SessionEnd why) { end_ = why; }
@@ -251,6 +254,7 @@ class SessionMeter {
   ByWaitDirection<WaitClock> waits_;
   mutable std::mutex mutex_;
   std::string client_;    // under the mutex
+  std::string queue_;     // likewise
   LongWaits long_waits_;  // likewise
 };
 
