@@ -6,6 +6,7 @@ import socket
 import pytest
 
 from support.admin import Admin
+from support.bellhop import run_cli
 from support.drains import SHORT_DRAIN
 from support.http import Wire, request
 from support.http_shop import HttpShop
@@ -49,11 +50,42 @@ def test_many_workers_have_one_connection_and_one_row_in_status(door, connect):
         door.direct.publish("", door.queue, b"%02d" % number)
     messages = [wire.answer() for wire in wires]
     assert sorted(each.body for each in messages) == [b"%02d" % number for number in range(32)]
-    assert len(Admin(door.daemon.admin_socket).status()["sessions"]) == 1
+    assert [each["queue"] for each in Admin(door.daemon.admin_socket).status()["sessions"]] == [door.queue]
+    assert f"bellhop http for {door.queue}" in run_cli("status", "--config", door.daemon.config_path).stdout
     assert {wires[0].ask("POST", f"{lease_of(each)}/ack").status for each in messages} == {204}
     assert consumers(door) == 0
     door.daemon.kill()
     assert count(door.direct, door.queue) == 0
+
+
+def test_a_client_that_serves_queues_in_turn_has_one_connection(door, connect, name):
+    door, queues = door(), [name(f"tenant{number}") for number in range(6)]
+    for queue in queues:
+        door.direct.call("queue.declare", queue=queue, durable=True)
+        door.direct.publish("", queue, b"job")
+    wait_until(lambda: all(count(door.direct, queue) for queue in queues), what="the jobs")
+    wire = connect(door)
+    for queue in queues:
+        wire.send(receive(queue, "0"))
+        assert wire.ask("POST", f"{lease_of(wire.answer())}/ack").status == 204
+    assert [each["queue"] for each in Admin(door.daemon.admin_socket).status()["sessions"]] == queues[-1:]
+
+
+def test_an_ack_stops_waiting_for_the_next_message_when_its_client_has_gone(door, connect):
+    door, prefer = door(), {"Prefer": "consumer"}
+
+    def is_seen_to_go():
+        """A busy machine may let the ack's short wait end first."""
+        door.direct.publish("", door.queue, b"job")
+        with contextlib.closing(Wire(door.address)) as wire:
+            wire.send(receive(door.queue, headers=prefer))
+            wire.send(request("POST", f"{lease_of(wire.answer())}/ack", prefer))
+            wait_until(lambda: not admin.metrics()["bellhop_http_leases", ""], what="the ack")
+        wait_until(lambda: consumers(door) == 0, what="the consumer's end")
+        return ("bellhop_http_requests_total", "code=499,operation=ack") in admin.metrics()
+
+    admin = Admin(door.daemon.admin_socket)
+    wait_until(is_seen_to_go, what="an ack that nobody waits for")
 
 
 def test_a_plain_receive_leaves_no_consumer_behind_its_answer(door, connect):
