@@ -11,6 +11,7 @@ from support.publishing import KIB, count
 
 BROKER_MAX_BYTES = 16 * KIB
 WORKERS, ROUNDS = 8, 6
+DIRECT_REPLIES = "amq.rabbitmq.reply-to"
 
 
 @pytest.fixture(scope="module")
@@ -20,23 +21,41 @@ def own_rabbit():
     node.stop()
 
 
-def test_an_oversized_result_repeats_no_other(own_rabbit, door, broker, name):
+@pytest.mark.parametrize("refused", [(bytes(BROKER_MAX_BYTES + 1),), (b"bad", {"Amqp-Reply-To": DIRECT_REPLIES})],
+                         ids=["size", "reply_to"])
+def test_a_refused_result_repeats_no_other(own_rabbit, door, broker, name, refused):
     shop = HttpShop(door, broker, name(), ["a", "b"])
     together = threading.Barrier(WORKERS)
 
     def work(message, result):
         together.wait()
-        status = shop.ask(message, "next", result).status
+        status = shop.ask(message, "next", *result).status
         if status != 204:
             shop.settle(message, "reject")
         return status
 
-    results = [b"result"] * (WORKERS - 1) + [bytes(BROKER_MAX_BYTES + 1)]
+    results = [(b"result",)] * (WORKERS - 1) + [refused]
     with concurrent.futures.ThreadPoolExecutor(WORKERS) as workers:
         for _ in range(ROUNDS):
             for _ in results:
-                shop.start()
+                shop.start(headers={"Amqp-Delivery-Mode": "2"})  # a confirm then waits for the disk
             messages = [shop.receive("a") for _ in results]
             assert list(workers.map(work, messages, results)) == [204] * (WORKERS - 1) + [502]
     shop.daemon.stop()
     assert [count(shop.direct, shop.queue(step)) for step in "ab"] == [0, ROUNDS * (WORKERS - 1)]
+
+
+@pytest.mark.xfail(strict=True, reason="the first publish to an exchange waits for the confirms before it")
+def test_an_unconfirmed_result_holds_up_no_park(own_rabbit, door, broker, name):
+    shop = HttpShop(door, broker, name(), ["a", "b"], confirm_timeout="1s")
+    for _ in range(2):
+        shop.start()
+    first, second = shop.receive("a"), shop.receive("a")
+    queue = f'rabbit_misc:r(<<"/">>, queue, <<"{shop.queue("b")}">>)'
+    process = f"amqqueue:get_pid(element(2, rabbit_amqqueue:lookup({queue})))"
+    own_rabbit.eval(f"sys:suspend({process}).")
+    try:
+        assert shop.ask(first, "next", b"result").status == 504
+        assert shop.ask(second, "park", second.body).status == 204
+    finally:
+        own_rabbit.eval(f"sys:resume({process}).")
