@@ -11,7 +11,7 @@
 //    time, beside the new ones, so one that kills the service cannot kill another's repeat. A failed repeat
 //    holds the other repeats back for 5 s, since the service may be restarting. A message's pauses grow from
 //    0.25 s to five minutes, and begin anew after any message's success. A success also ends the pauses of
-//    those that are set aside, except for 5 s after 429 and 503.
+//    those that are set aside, except for a short one after 429 and 503, which grows with each strike.
 // 3. Such a repeat's failure is a *strike* if a later request than the message's first has succeeded, and no
 //    other message has failed since the latest success. After three strikes, or eight with 429 and 503, each
 //    failure is charged. If every worker holds such a message, no success can come, so one strike is enough.

@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <functional>
 #include <list>
+#include <map>
 #include <optional>
 
 #include "test/support/catch.h"
@@ -56,6 +57,7 @@ class ModelSite {
   std::mt19937 random;
   std::function<ModelReply(int id)> service;
   Outcome while_dead = Outcome::no_connection;
+  Outcome doubted_as = Outcome::doubted_refusal;  // of a 422; a 500 is unclear
   int attempts_max = 1;
   uint64_t now_ms = 0;
   std::vector<int> served, done, refused, charged;
@@ -101,8 +103,7 @@ class ModelSite {
     const ModelJob job = *worker.job;
     const bool is_doubted =
         reply.outcome == Outcome::refusal && failures_max_ != 0 && failures_in_row_ >= failures_max_;
-    const Ruling ruling =
-        evidence_.judge(index, is_doubted ? Outcome::doubted_refusal : reply.outcome, 0, now_ms);
+    const Ruling ruling = evidence_.judge(index, is_doubted ? doubted_as : reply.outcome, 0, now_ms);
     if (ruling == Ruling::repeat) return true;
     if (ruling == Ruling::charge) evidence_.release(index, std::to_string(job.id));
     worker = {};
@@ -277,9 +278,33 @@ TEST_CASE("a service that sheds 30 % with 429 or 503 has nothing charged, and st
     shed_load(site, Outcome::busy);
     site.run_until(11'000);
     CHECK(site.done.size() >= 490);
-    site.run_until(30'000);
+    site.run_until(20'000);
     CHECK(site.done.size() == 500);
   });
+}
+
+TEST_CASE("a rate limit is used up to the last message", "[evidence]") {
+  for_evidence_seeds(4, [](uint32_t seed) {
+    ModelSite site(seed, 8);
+    std::map<uint64_t, int> requests_of_second;
+    site.service = [&site, &requests_of_second](int) {
+      return ++requests_of_second[site.now_ms / 1000] <= 20 ? ModelReply{Outcome::success, 50}
+                                                            : ModelReply{Outcome::busy, 1};
+    };
+    site.add(200);
+    site.run_until(11'000);
+    CHECK(site.done.size() == 200);
+  });
+}
+
+TEST_CASE("a message that gets 429 for half a minute among successes is not charged", "[evidence]") {
+  ModelSite site(1, 8);
+  site.service = [&site](int id) {
+    return ModelReply{id == 0 && site.now_ms < 30'000 ? Outcome::busy : Outcome::success, 10};
+  };
+  site.add(450, 100);
+  site.run_until(46'000);
+  CHECK(site.done.size() == 450);
 }
 
 TEST_CASE("a message that alone keeps getting 503 is charged in the end", "[evidence]") {
@@ -317,6 +342,37 @@ TEST_CASE("after too many failures in a row, 422 starts no undo and blocks no so
     CHECK_FALSE(site.charged.empty());
     site.run_until(junk == 40 ? 25'000 : 65'000);
     CHECK(site.done.size() == 5);
+  });
+}
+
+TEST_CASE("after too many failures in a row, 500 fails no message until the service is mended",
+          "[evidence]") {
+  for_evidence_seeds(4, [](uint32_t seed) {
+    ModelSite site(seed, concurrency_of_seed(seed), 5);
+    site.doubted_as = Outcome::unclear;
+    site.service = [&site](int) {
+      return ModelReply{site.now_ms < hour_ms ? Outcome::refusal : Outcome::success, 10};
+    };
+    site.add(100);
+    site.run_until(hour_ms + 320'000);
+    CHECK(site.refused.size() == 5);
+    CHECK(site.charged.empty());
+    CHECK(site.done.size() == 95);
+  });
+}
+
+TEST_CASE("after too many failures in a row, junk that gets 500 blocks only if it fills all workers",
+          "[evidence]") {
+  for_evidence_seeds(4, [](uint32_t seed) {
+    ModelSite site(seed, 8, 5);
+    site.doubted_as = Outcome::unclear;
+    const bool fills_all = seed % 2 == 0;
+    const int junk = 5 + 8 + static_cast<int>(ServiceEvidence::spare_workers) - (fills_all ? 0 : 1);
+    site.service = [junk](int id) { return ModelReply{id < junk ? Outcome::refusal : Outcome::success, 10}; };
+    site.add(junk + 5);
+    site.run_until(hour_ms);
+    CHECK(site.done.size() == (fills_all ? 0 : 5));
+    CHECK(site.charged.empty());
   });
 }
 
