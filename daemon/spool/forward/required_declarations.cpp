@@ -46,13 +46,14 @@ bool RequiredDeclarations::are_declared() {
   return channel_.is_idle();
 }
 
-// The required ones go first, because an owed binding may need their exchange. The opposite case heals
+// The required ones go first, because an owed binding may need their exchange. That holds even if the
+// messages wait in the virtual host's other lane, whose forwarder may connect later. The opposite case heals
 // itself, because the message then comes back.
 void RequiredDeclarations::make_owed() {
   if (!channel_.is_idle()) return;
   if (const auto made = std::exchange(making_, {})) memory_.note_made(lane_.vhost, *made);
   if (!memory_.owes(lane_.vhost)) return;
-  if (lane_.counts.waiting() != 0) are_declared();
+  if (!lane_.counts.has_only_set_aside()) are_declared();
   making_ = memory_.owed(lane_.vhost);
   for (const proto::TopologyMethod& each : making_->all()) redeclarer_.post(each);
 }

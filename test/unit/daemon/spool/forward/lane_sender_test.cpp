@@ -793,6 +793,11 @@ TEST_CASE("the forwarder makes an owed declaration once", "[spool][forwarder]") 
     rig.add({"a"});
     CHECK(rig.run() == after_declarations({"[owed]", "a"}));
   }
+  SECTION("behind those that guests require, whose own forwarder may come later") {
+    rig.require_bound_queue();
+    REQUIRE(append(rig.spool->guest_lane("/"), {publish("guest")}));
+    CHECK(rig.run() == after_declarations({"[owed]"}));
+  }
   SECTION("at the next connection, if this one ends before the answer") {
     rig.fatal_name = "owed";
     CHECK(rig.run() == Texts{"[owed]"});
