@@ -12,6 +12,7 @@ from support.bellhop import short_waits
 from support.claims import body_of
 from support.fallback import lose
 from support.rabbitmq import wait_until
+from support.spool_host import Host
 
 SMALL_SPOOL = {"max_bytes": "1MiB"}
 
@@ -77,6 +78,27 @@ def test_the_wait_ends_when_the_spool_makes_no_progress(always):
     with ThreadPoolExecutor(1) as pool:
         channel, _ = flood(pool, it, it.files, [LARGE] * 9)
         assert "the spool is full" in channel.expect_close(541).reply_text
+
+
+def test_refused_guests_do_not_end_the_wait_for_room(always, tmp_path):
+    host = Host(tmp_path)
+    it = always({"spool": SMALL_SPOOL}, env=host.env)
+    it.broker_leaves()
+    logs = it.publisher(confirm=False)
+    for number in range(9):
+        logs.channel.publish("no such exchange", "key", body_of(50_000, number))
+    logs.client.close()
+    it.broker_returns()
+    it.daemon.wait_log("spool waits for an exchange")
+    host.pass_time(61)
+    it.send(it.events, b"progress")
+    it.expect(it.events, b"progress")
+    bring_back = lose(it.store)
+    with ThreadPoolExecutor(1) as pool:
+        flood(pool, it, it.files, [LARGE] * 6)
+        wait_until_full(it)
+        bring_back()
+        it.expect(it.files, *[LARGE] * 6)
 
 
 def test_nobody_waits_for_the_room_of_refused_messages(always):
