@@ -21,7 +21,7 @@ class ScriptedLane : public SpoolLane {
  public:
   std::string bodies;  // of all appends, in their order
   std::string last_expiration;
-  bool has_backlog = false, has_short_backlog = false;
+  bool has_backlog = false, has_short_backlog = false, has_line = false;
   size_t forwarder_calls = 0;
   uint64_t bytes = 0;
 
@@ -30,6 +30,7 @@ class ScriptedLane : public SpoolLane {
   }
 
   bool is_in_use() const override { return has_backlog; }
+  bool holds(const SpooledPublish&, bool) const override { return has_backlog || has_line; }
   bool is_nearly_through() const override { return has_short_backlog; }
   uint64_t waiting_bytes() const override { return bytes; }
   void declare_soon() override { ++forwarder_calls; }
@@ -687,6 +688,29 @@ TEST_CASE("standby: with a broker, a connection adds at most what the guests' la
   rig.begin_drain();  // which would drop the guest if the lane took longer than it does
   rig.wait_ms(100);
   CHECK(!rig.standby->has_waiting_guest());
+}
+
+TEST_CASE("standby: a connection may add another 4 MiB once only lines wait in the guests' lane") {
+  StandbyRig rig(without_broker, without_confirms);
+  ScriptedLane& lane = rig.spool->guests;
+  rig.send("a");
+  lane.bytes = 1;
+  rig.gain_broker();
+  const auto fill = [&] {
+    const size_t before = lane.bodies.size();
+    for (int left = 2000; left > 0 && !rig.standby->has_waiting_guest(); --left) {
+      lane.flush();
+      rig.send(std::string(4000, 'b'));
+    }
+    return lane.bodies.size() - before;
+  };
+  fill();
+  lane.flush();
+  lane.has_backlog = false;
+  lane.has_line = true;
+  rig.wait_ms(100);
+  const size_t added_bytes = fill();
+  CHECK((added_bytes > 3 << 20 && added_bytes < 4 << 20));
 }
 
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
