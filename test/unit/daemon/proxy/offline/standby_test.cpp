@@ -713,6 +713,23 @@ TEST_CASE("standby: a connection may add another 4 MiB once only lines wait in t
   CHECK((added_bytes > 3 << 20 && added_bytes < 4 << 20));
 }
 
+TEST_CASE("standby: blocked guests leave half of the memory for large bodies to the spooling routes") {
+  constexpr size_t mib = 1 << 20;
+  StandbyRig rig(without_broker, without_confirms);
+  Quota& room = rig.session.shared.spoolable_bodies;
+  room.set_bytes_max(8 * mib);
+  rig.spool->guest_room_bytes = 0;
+  for (const char letter : {'a', 'b'}) rig.send(std::string(3 * mib, letter));
+  rig.wait_ms(3'600'000);
+  CHECK(room.used_bytes() < 4 * mib);
+  CHECK((rig.standby->take_reason_to_leave().empty() && rig.standby->wait() == WaitReason::spool_full));
+  rig.spool->guest_room_bytes = UINT64_MAX;
+  rig.wait_ms(100);
+  rig.spool->guests.flush();
+  rig.wait_ms(100);
+  CHECK((rig.spool->guests.bodies == std::string(3 * mib, 'a') + std::string(3 * mib, 'b')));
+}
+
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
   StandbyRig rig(with_broker);
   rig.declare(declare_queue(1, "known"));
