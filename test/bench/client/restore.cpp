@@ -147,7 +147,7 @@ void restore(const Options& options) {
     setsockopt(client, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes);
     const int broker = connect_to(options.endpoints[0]);
     fcntl(broker, F_SETFL, 0);
-    const std::unique_ptr<FILE, decltype(&std::fclose)> frames(fdopen(broker, "r"), std::fclose);
+    const std::unique_ptr<FILE, int (*)(FILE*)> frames(fdopen(broker, "r"), std::fclose);
     const std::jthread acknowledging(relay_client, client, broker);
     relay_deliveries(frames.get(), client, options.directory, parcels);
   }
