@@ -78,8 +78,10 @@ def with_inline_links(markdown: str) -> str:
 
 def with_site_links(markdown: str, page: File, docs: pathlib.Path, source_url: str) -> str:
     """Points each link at the site's copy of its file, or at the repository if the site does not have that file."""
+    folder = pathlib.Path(page.abs_src_path or docs / page.src_uri).parent  # a generated page has no file
+
     def rewritten(link: re.Match[str]) -> str:
-        target = pathlib.Path(os.path.normpath(pathlib.Path(page.abs_src_path).parent / link[1]))
+        target = pathlib.Path(os.path.normpath(folder / link[1]))
         path, fragment = site_path(os.path.relpath(target, docs)), link[2] or ""
         if not path.startswith("../"):
             return f"]({os.path.relpath(docs / path, (docs / page.src_uri).parent)}{fragment})"
