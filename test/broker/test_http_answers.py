@@ -6,6 +6,7 @@ import re
 import pytest
 
 from support import http, slips
+from support.bellhop import version_text
 from support.drains import SHORT_DRAIN
 from support.http import rows
 from support.proxy import Proxy
@@ -424,7 +425,14 @@ def on_tcp(it, **listener):
 
 @row("Always", "400")
 def _(it):
-    return http.Wire(it.door().address).ask("POST", "/v1/queues/q", {"Content-Length": 1, "Transfer-Encoding": "chunked"})
+    address = it.door().address
+    both = http.Wire(address).ask("POST", "/v1/queues/q", {"Content-Length": 1, "Transfer-Encoding": "chunked"})
+    assert both.status == 400
+    if "libmicrohttpd 0." in version_text():
+        assert "not both" in both.problem
+    else:  # the library answers before bellhop sees the request
+        assert both.body.startswith(b"<html>") and b"both Transfer-Encoding and Content-Length" in both.body
+    return http.Wire(address).ask("POST", "/v1/queues/q", {"Content-Length": 0, "content-length": "0"})
 
 
 @row("Always", "401")
