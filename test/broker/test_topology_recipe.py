@@ -1,18 +1,15 @@
 """The recipe of docs/topology.md, with the page's own files and commands."""
 
 import json
-import os
 import re
-import shlex
 import shutil
-import subprocess
 
 from support import rabbitmq
-from support.bellhop import binary
 from support.claims import body_of
 from support.documents import ROOT, blocks
 from support.fleet import directory
 from support.locked_broker import PASSWORD, LockedBroker, command, complaints, findings
+from support.page_commands import run_commands
 from support.retries import ATTEMPT, TIMEOUT_S, nack, publish
 
 PAGE = ROOT / "docs/topology.md"
@@ -25,24 +22,16 @@ class Checkout:
     """Only the broker's address and the names of virtual host and users differ from the page."""
 
     def __init__(self, shop):
-        self.shop, self.folder, self.programs = shop, shop.folder / "checkout", shop.folder / "bin"
+        self.shop, self.folder = shop, shop.folder / "checkout"
         self.folder.mkdir()
-        self.programs.mkdir()
         (self.folder / "pipelines.yaml").write_text(SHARED)
-        (self.programs / "bellhop").symlink_to(os.path.abspath(binary()))
-        ctl = shlex.join([*rabbitmq.CHROOT, str(rabbitmq.SCRIPTS / "rabbitmqctl")])
-        (self.programs / "rabbitmqctl").write_text(f'#!/bin/sh\nexec {ctl} "$@"\n')
-        (self.programs / "rabbitmqctl").chmod(0o755)
 
     def localised(self, text, user):
         text = text.replace("@rabbitmq", "@" + self.shop.node.address)
         return text.replace("shop", self.shop.vhost).replace("scanner", user)
 
     def run(self, block, daemon, code=0):
-        env = self.shop.node.env()
-        done = subprocess.run(["bash", "-e", "-o", "pipefail", "-c", self.localised(block, daemon.user)],
-                              cwd=self.folder, env={**env, "PATH": f"{self.programs}:{env['PATH']}"},
-                              capture_output=True, text=True, timeout=500 * rabbitmq.TIME_FACTOR)
+        done = run_commands(self.localised(block, daemon.user), self.shop.node, self.folder, 500 * rabbitmq.TIME_FACTOR)
         assert done.returncode == code, done
         return done.stdout
 

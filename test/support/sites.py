@@ -7,15 +7,13 @@
 """
 
 import contextlib
-import os
-import shlex
-import subprocess
 
 from . import amqp
-from .bellhop import binary, run_cli
+from .bellhop import run_cli
 from .documents import ROOT, blocks
+from .page_commands import run_commands
 from .proxy import Proxy
-from .rabbitmq import CHROOT, SCRIPTS, free_port
+from .rabbitmq import free_port
 from .s3_proxy import Answer, S3Proxy
 
 PAGE = ROOT / "docs/many-sites.md"
@@ -75,14 +73,7 @@ class Sites:
 
     def run_block(self, words):
         """Runs the page's commands that have these words, in the site's folder."""
-        tools = self.folder / "bin"
-        tools.mkdir(exist_ok=True)
-        for name, command in ("bellhop", [binary()]), ("rabbitmqctl", [*CHROOT, str(SCRIPTS / "rabbitmqctl")]):
-            (tools / name).write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
-            (tools / name).chmod(0o755)
-        env = {**self.node.env(), "PATH": f"{tools}:{os.environ['PATH']}"}
-        done = subprocess.run(["bash", "-eo", "pipefail", "-c", block_with("sh", words)], cwd=self.site.folder, env=env,
-                              capture_output=True, text=True, timeout=3 * TIMEOUT_S)
+        done = run_commands(block_with("sh", words), self.node, self.site.folder, 3 * TIMEOUT_S)
         assert done.returncode == 0, done
 
     def prepare_broker(self):
