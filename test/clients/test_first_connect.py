@@ -1,5 +1,6 @@
 """What a library raises at its first connect while bellhop has no broker."""
 
+import importlib.metadata
 import os
 import subprocess
 
@@ -10,6 +11,10 @@ from programs import HERE, NODE_MODULES
 from support.bellhop import Bellhop
 from support.documents import ROOT, text_of
 from support.rabbitmq import TIME_FACTOR, free_port
+
+AIO_PIKA_RESET, AIO_PIKA_CLOSED = (
+    ("ConnectionResetError", "AMQPFrameError") if importlib.metadata.version("aio-pika").startswith("8.")
+    else ("AMQPConnectionError", "AMQPConnectionError"))
 
 
 def without_broker(connect_timeout):
@@ -26,7 +31,7 @@ def assert_raises_as_documented(command, error):
 
 
 @pytest.mark.parametrize("library, error", [
-    ("python-aio-pika", "ConnectionResetError"), ("ruby-bunny", "Errno::ECONNRESET"), ("node-amqplib", "ECONNRESET"),
+    ("python-aio-pika", AIO_PIKA_RESET), ("ruby-bunny", "Errno::ECONNRESET"), ("node-amqplib", "ECONNRESET"),
     ("python-pika", "IncompatibleProtocolError"), ("java-amqp-client", "IOException")])
 def test_a_first_connect_over_tcp_is_reset(library, error):
     with without_broker("200ms") as daemon:
@@ -41,7 +46,7 @@ def test_an_impatient_library_gives_up_before_bellhop(library, error):
 
 
 @pytest.mark.parametrize("program, error", [
-    ([*PYTHON, HERE / "python_aio_pika/worker.py"], "AMQPFrameError"),
+    ([*PYTHON, HERE / "python_aio_pika/worker.py"], AIO_PIKA_CLOSED),
     (["ruby", HERE / "ruby_bunny/worker.rb"], "AMQ::Protocol::EmptyResponseError")], ids=["aio-pika", "bunny"])
 def test_a_first_connect_over_the_unix_socket_is_closed(program, error):
     with without_broker("200ms") as daemon:
