@@ -21,6 +21,9 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
 HERE = ("localhost", "127.0.0.1", "::1")
+SIGNS_CERTIFICATES = x509.KeyUsage(
+    key_cert_sign=True, crl_sign=True, digital_signature=False, content_commitment=False, key_encipherment=False,
+    data_encipherment=False, key_agreement=False, encipher_only=False, decipher_only=False)
 
 
 def _general_name(text):
@@ -72,9 +75,16 @@ class Authority:
                    .not_valid_before(now + datetime.timedelta(days=days[0]))
                    .not_valid_after(now + datetime.timedelta(days=days[1]))
                    .add_extension(x509.BasicConstraints(ca=is_authority, path_length=None), critical=True))
+        # Python 3.13 verifies strictly, which needs the keys' identifiers and an authority's key usage.
+        signer = self.key if issuer else key
+        for extension in (x509.SubjectKeyIdentifier.from_public_key(key.public_key()),
+                          x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key())):
+            builder = builder.add_extension(extension, critical=False)
+        if is_authority:
+            builder = builder.add_extension(SIGNS_CERTIFICATES, critical=True)
         if names:
             builder = builder.add_extension(x509.SubjectAlternativeName([_general_name(n) for n in names]), critical=False)
-        return builder.sign(self.key if issuer else key, hashes.SHA256())
+        return builder.sign(signer, hashes.SHA256())
 
     def issue(self, name, names=HERE, days=(-1, 30), self_signed=False):
         """An Identity; valid from `days[0]` to `days[1]`, counted from today."""
