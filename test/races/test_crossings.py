@@ -114,8 +114,8 @@ def test_a_cancel_does_not_wait_for_retries_that_come_one_at_a_time(site, bellho
     in_one_write(worker, ("basic.nack", {"delivery_tag": 2, "multiple": True, "requeue": True}),
                  ("basic.cancel", {"consumer_tag": "worker", "nowait": True}))
     site.wait_count(queue, 2)
-    # RabbitMQ 3's channel crashes, also without bellhop, if the cancel comes before it has sent a consume-ok.
-    in_one_write(worker, ("basic.consume", {"queue": queue, "consumer_tag": "c", "nowait": version() < (4, 0)}),
+    # The channel of RabbitMQ 3 or 4.0 crashes, also without bellhop, if the cancel comes before its consume-ok.
+    in_one_write(worker, ("basic.consume", {"queue": queue, "consumer_tag": "c", "nowait": version() < (4, 3)}),
                  ("basic.cancel", {"consumer_tag": "c"}))
     worker.wait_for("basic.cancel-ok", timeout=20)
     assert [worker.deliver(consumer_tag="c").body for _ in range(2)] == [b"1", b"2"]
