@@ -10,6 +10,7 @@
 
 #include "daemon/http_api/peer.h"
 #include "daemon/local_client/alarms.h"
+#include "daemon/os/uv_handle.h"
 
 namespace bellhop {
 
@@ -22,6 +23,8 @@ class HttpConnections {
   struct Connection {
     int fd = -1;  // libmicrohttpd's
     Peer peer;
+    // Sees the client go while libmicrohttpd does not look. It outlasts a call, because opening it is dear.
+    Poll watch;
     Call* call = nullptr;  // whose head is read, or that is under way
     uint64_t due_ms = 0;   // see expect(); 0: nothing is late
     List* list = nullptr;
