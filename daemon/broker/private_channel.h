@@ -61,7 +61,8 @@ class PrivateChannel {
     std::function<void()> blocked;             // optional, see on_blocked()
 
     // The channel sets the rest.
-    bool declares = false;  // it came back once
+    bool declares = false;    // it came back once
+    bool has_waited = false;  // see stop_sparing()
     uint64_t tag = 0;
     std::optional<Outcome> returned;
   };
@@ -83,6 +84,10 @@ class PrivateChannel {
   // way.
   void withdraw_items();
   bool is_idle() const { return waiting_.empty() && in_flight_.empty(); }
+  // The next item waits only because it spares those in flight.
+  bool is_sparing() const;
+  // The items that wait now no longer do so for that reason.
+  void stop_sparing();
   // Grows with each frame of the broker.
   uint64_t progress() const { return frame_count_; }
   // Gives the channel's number back, until the next post(). Precondition: is_idle().

@@ -1,13 +1,16 @@
 """A queue's leases send their results on one channel, which the broker closes for a result that it refuses."""
 
 import concurrent.futures
+import functools
 import threading
 
 import pytest
 
 from support import rabbitmq
+from support.bellhop import short_waits
 from support.http_shop import HttpShop
 from support.publishing import KIB, count
+from support.rabbitmq import wait_until
 
 BROKER_MAX_BYTES = 16 * KIB
 WORKERS, ROUNDS = 8, 6
@@ -24,7 +27,7 @@ def own_rabbit():
 @pytest.mark.parametrize("refused", [(bytes(BROKER_MAX_BYTES + 1),), (b"bad", {"Amqp-Reply-To": DIRECT_REPLIES})],
                          ids=["size", "reply_to"])
 def test_a_refused_result_repeats_no_other(own_rabbit, door, broker, name, refused):
-    shop = HttpShop(door, broker, name(), ["a", "b"])
+    shop = HttpShop(functools.partial(door, env=short_waits(sparing=60_000)), broker, name(), ["a", "b"])
     together = threading.Barrier(WORKERS)
 
     def work(message, result):
@@ -45,17 +48,21 @@ def test_a_refused_result_repeats_no_other(own_rabbit, door, broker, name, refus
     assert [count(shop.direct, shop.queue(step)) for step in "ab"] == [0, ROUNDS * (WORKERS - 1)]
 
 
-@pytest.mark.xfail(strict=True, reason="the first publish to an exchange waits for the confirms before it")
 def test_an_unconfirmed_result_holds_up_no_park(own_rabbit, door, broker, name):
-    shop = HttpShop(door, broker, name(), ["a", "b"], confirm_timeout="1s")
+    shop = HttpShop(door, broker, name(), ["a", "b"])
     for _ in range(2):
         shop.start()
     first, second = shop.receive("a"), shop.receive("a")
     queue = f'rabbit_misc:r(<<"/">>, queue, <<"{shop.queue("b")}">>)'
     process = f"amqqueue:get_pid(element(2, rabbit_amqqueue:lookup({queue})))"
+    has_result = f'binary:match(term_to_binary(process_info({process}, messages)), <<"result">>) /= nomatch.'
     own_rabbit.eval(f"sys:suspend({process}).")
-    try:
-        assert shop.ask(first, "next", b"result").status == 504
-        assert shop.ask(second, "park", second.body).status == 204
-    finally:
-        own_rabbit.eval(f"sys:resume({process}).")
+    with concurrent.futures.ThreadPoolExecutor() as worker:
+        try:
+            result = worker.submit(shop.ask, first, "next", b"result")
+            wait_until(lambda: own_rabbit.eval(has_result) == "true", what="the result")
+            assert shop.ask(second, "park", second.body).status == 204
+            assert not result.done()
+        finally:
+            own_rabbit.eval(f"sys:resume({process}).")
+        assert result.result().status == 204

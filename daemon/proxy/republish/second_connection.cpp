@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/broker/own_login.h"
 #include "daemon/log/trouble.h"
 #include "proto/reply_codes.h"
@@ -43,6 +44,21 @@ void SecondConnection::send_waiting() {
   for (PrivateChannel::Item& item : next) send(std::move(item));
 }
 
+// Rule 7. Precondition: it is open.
+void SecondConnection::bound_sparing(uint64_t now_ms) {
+  static const uint64_t wait_ms = fixed_wait_ms("sparing", 500);
+  if (!channel_->is_sparing()) {
+    spares_until_ms_ = 0;
+    return;
+  }
+  if (std::exchange(spares_at_progress_, channel_->progress()) != channel_->progress() ||
+      spares_until_ms_ == 0)
+    spares_until_ms_ = now_ms + wait_ms;
+  if (now_ms < spares_until_ms_) return host_.wake_within(spares_until_ms_ - now_ms);
+  spares_until_ms_ = 0;
+  channel_->stop_sparing();
+}
+
 void SecondConnection::renew_channel() {
   if (channel_) channel_->close_when_idle();
 }
@@ -60,6 +76,7 @@ void SecondConnection::advance(bool session_ends) {
   const uint64_t now_ms = host_.now_ms();
   const bool is_due = now_ms >= due_ms_;
   if (is_open() && is_alone_ && channel_->is_idle()) send_waiting();
+  if (is_open()) bound_sparing(now_ms);
   if (is_open() && channel_->is_idle()) has_last_copy_ = false;
   if (step_ == Step::closing) {
     if (is_due) return drop();

@@ -16,6 +16,8 @@
 // 6. A queue's session also sends the results of its leases here, and one of those may be what ends the
 //    connection. So in place of 2, it sends the unconfirmed messages again one at a time, and nacks the one
 //    with which the connection is lost again.
+// 7. There, a message that the broker may refuse waits for the confirms before it (PrivateChannel::Item). It
+//    stops waiting after half a second of silence, since one destination that hangs must not stop the others.
 //
 // A session that has lost its first connection has another of these for its late publishes. That one forgets
 // its messages when it is lost, and its owner decides when to connect.
@@ -101,6 +103,7 @@ class SecondConnection {
   void on_open();
   void send(PrivateChannel::Item item);
   void send_waiting();
+  void bound_sparing(uint64_t now_ms);
   void find_cause_of_loss(const std::string& reason);
   void reconnect(const std::string& reason);
   void drop();
@@ -124,6 +127,7 @@ class SecondConnection {
   bool was_login_refused_ = false;
   size_t suspects_ = 0;    // rule 6: so many at the front of `waiting_` go alone
   bool is_alone_ = false;  // one of them is under way
+  uint64_t spares_until_ms_ = 0, spares_at_progress_ = 0;  // rule 7
 };
 
 }  // namespace bellhop
