@@ -3,7 +3,7 @@
     unshare --mount --propagation private python3 container.py '{"root": ..., "mounts": [[source, target, read_only], ...], "read_only_root": true,
         "uid": 10001, "gid": 10001, "groups": [10001], "folder": "/", "command": [...], "environment": {...}}'
 
-Without "mounts" it joins what is mounted already (nsenter --mount)."""
+Without "mounts" it joins a running container, whose "root" is /proc/PID/root."""
 
 import ctypes
 import json
@@ -44,6 +44,8 @@ def main():
                 mount("-o", "remount,bind,ro", root + target)
         if wanted["read_only_root"]:
             mount("-o", "remount,bind,ro", root)
+    elif os.path.samefile(root, "/"):
+        sys.exit("the container has no root of its own yet")
     os.chroot(root)
     os.chdir(wanted["folder"])
     os.setgroups(wanted["groups"])

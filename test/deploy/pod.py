@@ -59,7 +59,9 @@ class Container:
         wanted = {"root": str(self.root), "uid": self.uid, "gid": self.gid, "groups": self.pod.groups, "folder": self.image.folder,
                   "command": command, "environment": environment}
         if mounts is None:
-            enter = ["nsenter", f"--mount=/proc/{self.process.pid}/ns/mnt"]
+            # Not nsenter, which would leave the chroot that the tests themselves may run in.
+            wanted.update(root=f"/proc/{self.process.pid}/root")
+            enter = []
         else:
             wanted.update(mounts=mounts, read_only_root=self.read_only_root)
             enter = ["unshare", "--mount", "--propagation", "private"]
