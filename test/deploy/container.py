@@ -11,6 +11,7 @@ import os
 import signal
 import subprocess
 import sys
+import warnings  # noqa: F401 (execvpe imports it, when the root may have no Python)
 
 PR_SET_PDEATHSIG, PR_SET_NO_NEW_PRIVS = 1, 38
 
@@ -54,7 +55,7 @@ def main():
     libc = ctypes.CDLL(None)
     libc.prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)  # a test that is killed takes its containers with it
-    os.execve(wanted["command"][0], wanted["command"], {"AWS_EC2_METADATA_DISABLED": "true", **wanted["environment"]})
+    os.execvpe(wanted["command"][0], wanted["command"], {"AWS_EC2_METADATA_DISABLED": "true", **wanted["environment"]})
 
 
 main()

@@ -55,7 +55,7 @@ class Container:
 
     def _run(self, command, mounts=None):
         """The arguments for a process in this container."""
-        environment = {"PATH": "/usr/bin", "HOSTNAME": self.pod.name, **{each["name"]: each["value"] for each in self.spec.get("env", [])}}
+        environment = {"PATH": "/usr/bin:/usr/local/bin", "HOSTNAME": self.pod.name, **{each["name"]: each["value"] for each in self.spec.get("env", [])}}
         wanted = {"root": str(self.root), "uid": self.uid, "gid": self.gid, "groups": self.pod.groups, "folder": self.image.folder,
                   "command": command, "environment": environment}
         if mounts is None:
@@ -71,7 +71,6 @@ class Container:
         mounts = self._mounts()
         self.root.mkdir(parents=True, exist_ok=True)
         command = self.spec.get("command", self.image.entrypoint) + self.spec.get("args", [])
-        command[0] = command[0] if command[0].startswith("/") else f"/usr/bin/{command[0]}"
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self._run(command, mounts), stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
