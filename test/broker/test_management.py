@@ -366,9 +366,11 @@ def relay(managed, tmp_path, monkeypatch):
             path = self.path.removeprefix("/prefix").replace("page_size=500", "page_size=2")
             request = urllib.request.Request(f"http://127.0.0.1:{managed.port}{path}", headers=self.headers)
             answer = json.load(urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request))
+            body = json.dumps(server.edit(path, answer)).encode()
             self.send_response_only(200)
+            self.send_header("Content-Length", len(body))  # libcurl 8 takes an end without close_notify for a cut
             self.end_headers()
-            self.wfile.write(json.dumps(server.edit(path, answer)).encode())
+            self.wfile.write(body)
 
     authority, tls = Authority(tmp_path / "tls"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     own = authority.issue("broker")
