@@ -217,7 +217,7 @@ def test_only_new_stories_may_fail_and_each_week_has_its_own(ci, tmp_path, monke
     assert end <= 10_000_000
 
 
-def test_only_the_full_set_installs_the_linters_of_debian_12():
+def test_only_the_full_set_installs_the_linters():
     plain, full = (set(run("--packages", *labels).stdout.split()) for labels in ([], ["full"]))
     assert "rabbitmq-server" in plain and plain < full
     assert {"clang-format-22", "clang-tidy-22"} <= full - plain
