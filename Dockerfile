@@ -7,12 +7,12 @@
 #
 # The service's container mounts the volume with the socket too, and is in the group 10001 (--group-add 10001).
 #
-# The image begins from nothing and has the program, the libraries that it needs, and no others: 37 MB, where the same libraries as packages
-# put 105 MB on top of Debian's small image. Nothing in it can be run but bellhop, and nothing else needs updates. Scanners find the
-# packages' names and versions in /var/lib/dpkg/status.d, their licences in /usr/share/doc.
+# The image begins from nothing and has the program, the libraries that it needs, and no others: 44 MB.
+# Nothing in it can be run but bellhop, and nothing else needs updates. Scanners find the packages' names and versions in
+# /var/lib/dpkg/status.d, their licences in /usr/share/doc.
 
-# Debian 12: an image of that name, or what deploy/image --base gives.
-ARG BASE=debian:12
+# Debian 13: an image of that name, or what deploy/image --base gives.
+ARG BASE=debian:13
 ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
 FROM ${MICROMAMBA} AS micromamba
 
@@ -36,14 +36,14 @@ RUN --mount=type=cache,target=/root/.cache/ccache \
       CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache && \
     cmake --preset release -DBELLHOP_TESTS=OFF -DBELLHOP_COMMIT="$BELLHOP_COMMIT" && \
     cmake --build --preset release --target bellhop -j "$(nproc)" && \
-    objcopy --compress-debug-sections build/release/daemon/bellhop /bellhop.debug && \
+    mkdir -p /symbols && objcopy --compress-debug-sections build/release/daemon/bellhop /symbols/bellhop.debug && \
     strip -o /usr/bin/bellhop build/release/daemon/bellhop
 COPY deploy/image-root.sh deploy/gcc-runtime.txt deploy/
 RUN deploy/image-root.sh /usr/bin/bellhop /image
 
-# For deploy/image --symbols.
+# For deploy/image --symbols with Docker.
 FROM scratch AS symbols
-COPY --from=build /bellhop.debug /
+COPY --from=build /symbols/bellhop.debug /
 
 FROM scratch
 COPY --from=build /image/ /

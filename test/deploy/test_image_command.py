@@ -11,7 +11,7 @@ import pytest
 from support.bellhop import ROOT
 
 VERSION = re.search(r"^project\(bellhop VERSION ([0-9.]+)", (ROOT / "CMakeLists.txt").read_text(), re.M)[1]
-NEEDED = ["bash", "sed", "git", "tar", "cat", "mktemp", "rm", "env", "dirname"]
+NEEDED = ["bash", "sed", "git", "tar", "cat", "mktemp", "rm", "env", "dirname", "install"]
 
 
 @pytest.fixture
@@ -52,7 +52,7 @@ def test_docker_is_asked_when_its_engine_answers(host):
     done = host(docker=DOCKER, buildah=BUILDAH)()
     assert done.returncode == 0, done.stderr
     [build] = [line for line in done.notes if line.startswith("docker build ")]
-    assert "--build-arg BASE=debian:12 " in build and f"--build-arg BELLHOP_VERSION={VERSION} " in build
+    assert "--build-arg BASE=debian:13 " in build and f"--build-arg BELLHOP_VERSION={VERSION} " in build
     assert f"--tag bellhop:{VERSION} --tag bellhop:latest {ROOT}" in build and f"--file {ROOT}/Dockerfile" in build
     assert f"Built bellhop:{VERSION} bellhop:latest: version {VERSION}, commit" in done.stdout and "30MB" in done.stdout
     assert "docker run --read-only --tmpfs /tmp" in done.stdout and "--group-add 10001" in done.stdout
@@ -78,6 +78,22 @@ def test_a_folder_is_imported_as_the_base_and_goes_again(host, tmp_path, program
     [build] = [line for line in done.notes if " build " in line]
     assert f"--build-arg BASE={name}" in build
     assert done.notes[-1].endswith(f"rmi {name}")
+
+
+WRITES_SYMBOLS = """
+[[ $* =~ dest=([^ ]+)|--volume\\ ([^ ]+):/symbols ]] &&
+  echo lines >"${BASH_REMATCH[1]}${BASH_REMATCH[2]}/bellhop.debug"
+"""
+
+
+@pytest.mark.parametrize("builder, script, builds", [("docker", DOCKER, 2), ("buildah", BUILDAH, 1)],
+                         ids=["docker", "buildah"])
+def test_the_symbols_come_from_the_images_own_build(host, tmp_path, builder, script, builds):
+    done = host(**{builder: WRITES_SYMBOLS + script})("--symbols", str(tmp_path / "image.debug"))
+    assert done.returncode == 0, done.stderr
+    assert (tmp_path / "image.debug").read_text() == "lines\n"
+    asked = [line for line in done.notes if " build " in line]
+    assert len(asked) == builds and ("--layers=false" in asked[0]) == (builder == "buildah")
 
 
 def test_a_base_goes_also_when_the_build_fails(host, tmp_path):

@@ -55,7 +55,7 @@ def import_debian(engine, debian, name):
 
 
 def _build(engine, path):
-    with DebianRoot() as debian:
+    with DebianRoot("trixie") as debian:
         import_debian(engine, debian, MICROMAMBA)
         said = engine.run(["env", f"BELLHOP_MICROMAMBA_IMAGE={MICROMAMBA}", ROOT / "deploy" / "image",
                            "--with", "buildah", "--tag", NAME, "--base", debian.folder, "--output", path,

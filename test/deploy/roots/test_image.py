@@ -26,7 +26,7 @@ from support.s3 import S3rver, certificates
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root may run containers here")
 
 MIB = 1 << 20
-SIZE_BYTES_MAX = 40_000_000
+SIZE_BYTES_MAX = 47_000_000
 BROKER = "broker.bellhop.example"
 SERVICE = 1234  # the service's user and group
 RUN = ["--tmpfs=/tmp", "--volume=run:/run/bellhop", "--volume=claims:/var/lib/bellhop/claims"]
@@ -180,7 +180,7 @@ def test_there_is_nothing_in_it_to_run_but_bellhop(files):
 
 def test_each_library_has_its_licence_and_its_package_is_known(files):
     packages = {path.name for path in (files / "var/lib/dpkg/status.d").iterdir()}
-    assert {"libc6", "libcurl4", "libmicrohttpd12", "libsqlite3-0", "libssl3", "nlohmann-json3-dev"} <= packages
+    assert {"libc6", "libcurl4t64", "libmicrohttpd12t64", "libsqlite3-0", "libssl3t64", "nlohmann-json3-dev"} <= packages
     for package in packages:
         assert (files / "usr/share/doc" / package / "copyright").stat().st_size, package
         assert f"Package: {package}\n" in (files / "var/lib/dpkg/status.d" / package).read_text()
@@ -191,7 +191,7 @@ def test_each_library_has_its_licence_and_its_package_is_known(files):
 def test_it_says_its_version_and_finds_its_libraries(engine, image, facts):
     said = engine.podman("run", "--rm", image, "--version").stdout
     assert said.startswith(f"bellhop {VERSION}\ncommit: {facts['Labels']['org.opencontainers.image.revision']}\n")
-    assert re.search(r"libcurl 7\.\d.*libmicrohttpd 0\.\d.*libsqlite3 3\.\d", said)
+    assert re.search(r"libcurl 8\.\d.*libmicrohttpd 1\.\d.*libsqlite3 3\.\d", said)
 
 
 # -- how it runs
