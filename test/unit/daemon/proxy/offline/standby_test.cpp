@@ -730,6 +730,21 @@ TEST_CASE("standby: blocked guests leave half of the memory for large bodies to 
   CHECK((rig.spool->guests.bodies == std::string(3 * mib, 'a') + std::string(3 * mib, 'b')));
 }
 
+TEST_CASE(
+    "standby: a large guest passes others' blocked ones if the spool has room, or else is blocked too") {
+  constexpr size_t mib = 1 << 20;
+  StandbyRig rig(without_broker, without_confirms);
+  Quota& room = rig.session.shared.spoolable_bodies;
+  room.set_bytes_max(8 * mib);
+  const QuotaShare of_others(room, 3 * mib);
+  rig.spool->guest_room_bytes = 4 * mib;
+  rig.send(std::string(2 * mib, 'a'));
+  CHECK((rig.standby->has_waiting_guest() && room.used_bytes() == 3 * mib));
+  rig.spool->guest_room_bytes = 6 * mib;
+  rig.wait_ms(100);
+  CHECK((!rig.standby->has_waiting_guest() && rig.spool->guests.bodies.size() == 2 * mib));
+}
+
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
   StandbyRig rig(with_broker);
   rig.declare(declare_queue(1, "known"));
