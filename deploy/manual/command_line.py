@@ -65,7 +65,7 @@ def _argument(left, explanation):
     names, value, rest = re.match(r"(-[\w-]+(?:,-[\w-]+)*)? ?(N/s|[A-Z][A-Z=/]*)?(.*)$", left).groups(default="")
     choices = re.search(r"\{([\w,]+)\}", rest)
     bounds = re.search(r" in \[(.*?)\]", rest)
-    default = re.search(r"\]=(\S+)", rest)
+    default = re.search(r"\]=(\S+)", rest) or re.search(r"\] \[(\S+)\]", rest)  # CLI11 2.1, and later
     argument = Argument(names.split(",") if names else [], value, explanation, "REQUIRED" in rest.split(),
                         choices[1].split(",") if choices else [], bounds[1] if bounds else "", default[1] if default else "")
     words = re.fullmatch(r"(\w+(?:, \w+)+) or (\w+)", explanation)
