@@ -46,10 +46,18 @@ def seconds(text):
 def mounts(service):
     """{path in the container: (volume or path, may it write)}"""
     found = {}
-    for text in service.get("volumes", []):
-        source, target, *mode = text.split(":")
-        found[target] = (source, mode != ["ro"])
+    for volume in service.get("volumes", []):
+        if isinstance(volume, dict):  # as Compose 2 prints it
+            found[volume["target"]] = (volume["source"], not volume.get("read_only"))
+        else:
+            source, target, *mode = volume.split(":")
+            found[target] = (source, mode != ["ro"])
     return found
+
+
+def waits_for(service, other):
+    dependency = service.get("depends_on", {}).get(other, {})
+    return dependency.get("condition") == "service_healthy" and dependency.get("required", True)
 
 
 def holder(path, places):
@@ -124,7 +132,7 @@ def misfits(stack):
     broker = re.search(r"^broker +amqp://([^:/ ]+)", sidecar.meaning, re.M)[1]
     if broker not in stack["services"]:
         yield f"no service is the broker {broker}"
-    elif service.get("depends_on", {}).get(broker) != {"condition": "service_healthy"}:
+    elif not waits_for(service, broker):
         yield "bellhop does not wait for its broker, or is not stopped before it"
     else:
         given = stack["services"][broker]["environment"]
@@ -139,7 +147,7 @@ def misfits(stack):
     for name, client in clients.items():
         if str(IMAGE.user[1]) not in client.get("group_add", []):
             yield f"{name} is not in the socket's group"
-        if client.get("depends_on", {}).get("bellhop") != {"condition": "service_healthy"}:
+        if not waits_for(client, "bellhop"):
             yield f"{name} does not wait for bellhop"
         place = next(path for path, (source, _) in mounts(client).items() if source == volume)
         if client["environment"]["BELLHOP_SOCKET"] != f"{place}/{pathlib.PurePath(sidecar.socket).name}":
