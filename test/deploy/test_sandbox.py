@@ -107,7 +107,8 @@ def calls_made(lines):
 def test_every_system_call_that_it_makes_is_allowed(trace):
     lines, _ = trace
     made = calls_made(lines)
-    assert {"epoll_wait", "accept4", "sendto", "fsync", "fdatasync"} <= made and made & calls_of("@chown"), "it was seen at work"
+    assert made & {"epoll_wait", "epoll_pwait"}, "it was seen waiting"  # which one depends on libuv's version
+    assert {"accept4", "sendto", "fsync", "fdatasync"} <= made and made & calls_of("@chown"), "it was seen at work"
     assert made - allowed_calls() == set()
 
 
@@ -145,7 +146,8 @@ def test_of_proc_it_reads_what_is_its_own(trace):
     read = {found.group(1) for line in lines for found in [re.search(r'openat\(AT_FDCWD, "(/proc/[^"]+)"', line)] if found}
     malloc = {"/proc/sys/vm/overcommit_memory"}  # how it gives a thread's memory back
     spool = {"/proc/sys/kernel/random/boot_id"}  # without it a restart counts as a reboot
-    assert {path for path in read if not re.match(r"/proc/(self|thread-self|\d+)/", path)} <= malloc | spool
+    libuv = {"/proc/version_signature"}  # only Ubuntu has it; without it, libuv asks uname()
+    assert {path for path in read if not re.match(r"/proc/(self|thread-self|\d+)/", path)} <= malloc | spool | libuv
 
 
 def test_the_sandbox_knows_clients_by_their_ids():
