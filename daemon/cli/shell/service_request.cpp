@@ -172,6 +172,11 @@ int ServiceRequest::rewind_payload(void* self, curl_off_t offset, int) {
 }
 
 ServiceAnswer ServiceRequest::finish(CURLcode code) {
+  constexpr int too_large = 100;  // CURLE_TOO_LARGE, which libcurl 7 lacks
+  if (code == too_large && !own_end_) {
+    own_end_ = ServiceAnswer::End::too_large;
+    answer_.problem = "its headers exceed libcurl's limits";
+  }
   answer_.end = end_of(code);
   if (answer_.problem.empty() && code != CURLE_OK) {
     long error = 0;
