@@ -95,7 +95,6 @@ class Replaying {
         wishes_(wishes),
         report_(report),
         events_(events),
-        err_(err),
         placement_(wishes.correction, search, options.dry_run, err),
         destinations_(connection),
         ways_(connection, destinations_, routing, options, err),
@@ -390,7 +389,6 @@ class Replaying {
   Wishes& wishes_;
   ReplayReport& report_;
   CommandEvents& events_;
-  std::ostream& err_;
   BodyPlacement placement_;
   Destinations destinations_;
   WaysBack ways_;

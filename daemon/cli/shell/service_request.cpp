@@ -35,6 +35,7 @@ ServiceRequest::ServiceRequest(ServiceConnection& connection, const std::string&
     : easy_(connection.easy.get()), multi_(connection.multi.get()) {
   set(CURLOPT_URL, url.c_str());
   set(CURLOPT_PROXY, "");  // whatever the environment says
+  // NOLINTNEXTLINE(readability-redundant-casting): libcurl 7 has an enum here
   set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_CONNECTTIMEOUT_MS, connect_ms_max);
