@@ -155,6 +155,42 @@ def test_more_than_4_mib_of_guests_follow_those_that_wait_for_their_queue(it, na
     assert consumed(it, late, 120) == sent
 
 
+@pytest.mark.parametrize("when, holder", [("always", "routes"), ("outage", "guests")])
+def test_both_lanes_share_the_only_connection_that_the_broker_allows(spooling, rabbit, name, when, holder):
+    user, late = name("user"), name("late")
+    rabbit.add_user(user, "secret")
+    it = during_outage(spooling({"spool": {"when": when}, "broker": {"username": user, "password": "secret"}}))
+
+    def publish(messages):
+        up = it.publisher(confirm=False)
+        for key, body in messages:
+            up.channel.publish("", key, body, mandatory=True)
+        up.client.close()
+
+    def check_both_lanes():
+        publish((queue, body) for body in numbered(20) for queue in (it.plain, it.queue))
+        it.broker_returns()
+        for queue in it.plain, it.queue:
+            assert [each.body for each in it.take(20, queue)] == numbered(20)
+        wait_for(it.daemon, waiting=stuck)
+
+    # The guests' forwarder keeps its connection while a guest waits for its queue.
+    stuck = int(holder == "guests")
+    publish([(late, b"late"), (it.plain, b"first")] if stuck else [(it.queue, b"first")])
+    it.broker_returns()
+    wait_for(it.daemon, waiting=stuck, forwarded=1)
+    it.take(1, it.plain if stuck else it.queue)
+    it.proxy.refuse()
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-connections">> => 1}}, '
+                '<<"test">>).')
+    check_both_lanes()
+    it.broker_leaves()
+    check_both_lanes()
+    it.daemon.sigterm()
+    assert it.daemon.wait(60) == 0
+    rabbit.delete_user(user)
+
+
 def flood(it, sent):
     """Returns when the client is blocked. bellhop reads 4 MiB beyond that."""
     up = it.publisher(confirm=False)

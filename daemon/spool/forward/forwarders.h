@@ -19,7 +19,13 @@ class Forwarders {
       : lanes_(lanes), memory_(memory), access_(std::move(access)) {
     lanes_.watch([this](Backlog& lane) { wake(lane); });
   }
-  ~Forwarders() { lanes_.watch({}); }
+  // A forwarder may be sending its sibling's lane, so all stop before any is destroyed.
+  ~Forwarders() {
+    lanes_.watch({});
+    for (const auto& [lane, forwarder] : forwarders_) {
+      if (forwarder != nullptr) forwarder->stop();
+    }
+  }
   Forwarders(const Forwarders&) = delete;
   Forwarders& operator=(const Forwarders&) = delete;
 
@@ -46,10 +52,13 @@ class Forwarders {
   void wake(Backlog& lane) {
     const std::lock_guard<std::mutex> lock(mutex_);
     std::unique_ptr<Forwarder>& forwarder = forwarders_[&lane];
-    if (forwarder == nullptr)
-      forwarder = std::make_unique<Forwarder>(memory_, lane, access_);
-    else
-      forwarder->wake();
+    if (forwarder != nullptr) return forwarder->wake();
+    forwarder = std::make_unique<Forwarder>(memory_, lane, access_);
+    for (const auto& [other_lane, other] : forwarders_) {
+      if (other_lane == &lane || other_lane->vhost != lane.vhost || other == nullptr) continue;
+      forwarder->set_sibling(*other);
+      other->set_sibling(*forwarder);
+    }
   }
 
   Backlogs& lanes_;

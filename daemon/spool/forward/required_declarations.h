@@ -19,11 +19,12 @@ namespace bellhop {
 
 class RequiredDeclarations {
  public:
-  static constexpr uint16_t channel = 4;
+  static constexpr uint16_t channel = 4;  // of a connection's first LaneSender
 
   // All outlive it.
-  RequiredDeclarations(BrokerMemory& memory, const Backlog& lane, SkippedDeclarations& skipped, Outbox& out)
-      : memory_(memory), lane_(lane), channel_(channel, out), redeclarer_(channel_, skipped, lane.vhost) {}
+  RequiredDeclarations(BrokerMemory& memory, const Backlog& lane, SkippedDeclarations& skipped,
+                       uint16_t channel_id, Outbox& out)
+      : memory_(memory), lane_(lane), channel_(channel_id, out), redeclarer_(channel_, skipped, lane.vhost) {}
   ~RequiredDeclarations();
   RequiredDeclarations(const RequiredDeclarations&) = delete;
   RequiredDeclarations& operator=(const RequiredDeclarations&) = delete;
@@ -52,6 +53,7 @@ class RequiredDeclarations {
   // The broker refuses a binding that messages to `exchange` may need.
   bool lacks_binding(const std::string& exchange) const;
 
+  uint16_t channel_id() const { return channel_.id(); }
   // False: the broker broke the protocol.
   bool on_frame(const proto::Frame& frame) { return channel_.on_frame(frame); }
   // As Redeclarer's.
