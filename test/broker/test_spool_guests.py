@@ -226,6 +226,18 @@ def test_a_flood_is_blocked_loses_nothing_and_leaves_room_for_others(small):
     assert (len(bodies(it.direct, it.queue)), drops(it)) == (7, 0)
 
 
+def test_a_large_blocked_guest_holds_up_no_smaller_one_that_fits(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "12MiB"}, "limits": {"inflight_bytes": "8MiB"}}, store=None))
+    rows, report = [pattern(3500 * KIB + number) for number in range(2)], pattern(1500 * KIB)
+    blocked = flood(it, rows)
+    wait_for(it.daemon, waiting=1)
+    it.publisher(confirm=False).channel.publish("", it.plain, report)
+    wait_for(it.daemon, waiting=2)
+    it.broker_returns()
+    blocked.client.expect("connection.unblocked")
+    assert consumed(it, it.plain, 3) == [rows[0], report, rows[1]]
+
+
 def test_the_share_is_still_full_after_a_restart(small):
     before = flood(small, ROWS[:10])
     wait_for(small.daemon, waiting=9)

@@ -736,13 +736,31 @@ TEST_CASE(
   StandbyRig rig(without_broker, without_confirms);
   Quota& room = rig.session.shared.spoolable_bodies;
   room.set_bytes_max(8 * mib);
-  const QuotaShare of_others(room, 3 * mib);
-  rig.spool->guest_room_bytes = 4 * mib;
+  size_t others_bytes = 3 * mib, needed_bytes = 2 * mib;
+  SECTION("the others keep within half of the memory") {}
+  SECTION("they exceed that half, so the spool needs room for them too") {
+    others_bytes = 5 * mib;
+    needed_bytes = 7 * mib;
+  }
+  const QuotaShare of_others(room, others_bytes);
+  rig.spool->guest_room_bytes = needed_bytes - 1;
   rig.send(std::string(2 * mib, 'a'));
-  CHECK((rig.standby->has_waiting_guest() && room.used_bytes() == 3 * mib));
-  rig.spool->guest_room_bytes = 6 * mib;
+  CHECK((rig.standby->has_waiting_guest() && room.used_bytes() == others_bytes));
+  rig.spool->guest_room_bytes = needed_bytes + 4096;
   rig.wait_ms(100);
   CHECK((!rig.standby->has_waiting_guest() && rig.spool->guests.bodies.size() == 2 * mib));
+}
+
+TEST_CASE("standby: a large guest behind a blocked one stays out of the second half of the memory") {
+  constexpr size_t mib = 1 << 20;
+  StandbyRig rig(without_broker, without_confirms);
+  Quota& room = rig.session.shared.spoolable_bodies;
+  room.set_bytes_max(8 * mib);
+  rig.spool->guest_room_bytes = 3 * mib - 1;
+  rig.send(std::string(3 * mib, 'a'));
+  rig.send(std::string(2 * mib, 'b'));
+  rig.wait_ms(100);
+  CHECK((rig.standby->has_waiting_guest() && room.used_bytes() < 4 * mib));
 }
 
 TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
