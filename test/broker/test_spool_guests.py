@@ -2,6 +2,7 @@
 
 import pytest
 
+from support import amqp
 from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, numbered, speed_up, state, wait_for
 from support.bellhop import Bellhop, run_cli
 from support.publishing import KIB, count, pattern
@@ -236,6 +237,17 @@ def test_a_large_blocked_guest_holds_up_no_smaller_one_that_fits(spooling):
     it.broker_returns()
     blocked.client.expect("connection.unblocked")
     assert consumed(it, it.plain, 3) == [rows[0], report, rows[1]]
+
+
+@pytest.mark.xfail(strict=True, raises=amqp.Closed, reason="blocked clients count towards limits.sessions")
+def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
+    requests = [flood(it, [pattern(300 * KIB)] * 2) for _ in range(3)]
+    for each in requests:
+        each.client.send(0, "connection.close", reply_code=200)
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
 
 
 def test_the_share_is_still_full_after_a_restart(small):
