@@ -49,14 +49,40 @@ def held(door):
     return Admin(door.daemon.admin_socket).metrics()["bellhop_held_deliveries", ""]
 
 
-@pytest.mark.xfail(strict=True, reason="the probe of the earlier queue still counts, so a consumer is started")
-def test_a_queue_that_is_declared_anew_as_auto_delete_outlives_a_plain_receive(door, queue, connect):
-    door, jobs = door(), queue()
+def receive_by_consumer(door, wire, queue):
+    wire.send(http.request("POST", f"/v1/queues/{queue}/receive?wait=1m"))
+    wait_until(lambda: door.direct.call("queue.declare", queue=queue, passive=True).consumer_count == 1,
+               what="the receive's consumer")
+    door.direct.publish("", queue, b"job")
+    settle(wire, wire.answer(), "ack")
+
+
+@pytest.mark.parametrize("kind", [{}, QUORUM], ids=["classic", "quorum"])
+def test_a_queue_that_is_declared_anew_as_auto_delete_outlives_a_plain_receive(door, queue, connect, kind):
+    door, jobs = door(), queue(kind)
     wire = connect(door)
-    assert receive(wire, jobs).status == 204
+    receive_by_consumer(door, wire, jobs)
     door.direct.call("queue.delete", queue=jobs)
     queue(auto_delete=True)
-    assert [receive(wire, jobs, "1s").status for _ in range(2)] == [204, 204]
+    assert [receive(wire, jobs, wait).status for wait in ("1s", "0s")] == [204, 204]
+
+
+@pytest.mark.parametrize("kind", [{}, {**QUORUM, "x-delivery-limit": 5, "x-quorum-initial-group-size": 1}],
+                         ids=["classic", "quorum"])
+def test_further_consumers_leave_no_error_in_the_brokers_log(door, queue, connect, rabbit, name, kind):
+    door, jobs = door(), queue(kind)
+    wire = connect(door)
+
+    def errors(mark):
+        assert receive(wire, name(mark)).status == 404
+        wait_until(lambda: name(mark) in rabbit.log_path.read_text(errors="replace"), what="the log up to now")
+        return rabbit.log_path.read_text(errors="replace").count(f"for queue '{jobs}'")
+
+    receive_by_consumer(door, wire, jobs)
+    of_probe = errors("before")
+    for _ in range(3):
+        receive_by_consumer(door, wire, jobs)
+    assert errors("after") == of_probe > 0
 
 
 def test_an_auto_delete_queue_outlives_its_receives(door, queue, connect):
