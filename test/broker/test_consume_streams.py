@@ -145,13 +145,11 @@ def test_a_refused_park_closes_the_channel_before_the_next_event(site, bellhop):
     assert closed.value.code == 541
 
 
-@pytest.mark.parametrize("keys", [{"stores": ["claims"]}, pytest.param({}, marks=pytest.mark.xfail(
-    strict=True, raises=AssertionError, reason="a store that was removed looks like one that is late"))],
-    ids=["declared", "undeclared"])
+@pytest.mark.parametrize("keys", [{"stores": ["claims"]}, {}], ids=["declared", "undeclared"])
 def test_an_event_of_a_removed_store_does_not_stop_the_small_events_behind_it(site, bellhop, keys):
     daemon, stream = bellhop({"consume": {"hold_max": "1ms", **keys}}), site.queue("stream")
     site.put(stream, claim(MISSING), headers=OF_ANOTHER_STORE)
     site.put(stream, b"small")
     consumer = reader(site, daemon, stream)
-    assert consumer.deliver(timeout=TIMEOUT_S if keys else 2).body == b"small"
+    assert consumer.deliver().body == b"small"
     assert site.count(f"{stream}.parked") == 1

@@ -30,12 +30,13 @@
 // 4. A stream's delivery is held until the payload of a later delivery on its channel has been read, which
 //    shows that the fault is its own. If a store here has failed it, that store must have given the later
 //    payload. It then gets one more try, since the store may just have come back. If the prefetch reaches no
-//    such payload, the reader stops: its key or its store may only be late.
+//    such payload, the reader stops: its key may only be late, or its store only away.
 //    Declined: always to park at consume.hold_max. An outage left three readers 10 of 20 events each.
 //    Declined: to read an earlier payload again. That also succeeds while a new key, or the permission for a
 //    new writer's objects, is late.
 // 5. Rule 4 does not apply if the store has answered for this one object. An archived object fails at once.
-//    One that its store lacks, while the writer has another name for that store, fails at consume.hold_max.
+//    One that every store here lacks, while its own store is not configured, fails at consume.hold_max. That
+//    store may have been removed for good, or may only have another name here.
 //
 // A payload is missing only if all the stores that may be asked are available, and none has it. A client
 // whose basic.get was held gets get-empty after the park. With `payload: none`, a missing or damaged payload
