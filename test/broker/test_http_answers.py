@@ -277,12 +277,12 @@ def _(it):
     assert [shop.receive("one").headers.get("bellhop-starts-run") for _ in range(2)] == [None, "true"]
 
 
-@row("Receive", "Bellhop-Last-Step")
+@row("Receive", "Bellhop-Step-Follows")
 def _(it):
     shop = it.http_shop("one", "two")
     for step in "one", "two":
         shop.direct.publish(shop.name, step, b"event")
-    assert [shop.receive(step).headers.get("bellhop-last-step") for step in ("one", "two")] == [None, "true"]
+    assert [shop.receive(step).headers.get("bellhop-step-follows") for step in ("one", "two")] == ["true", None]
 
 
 @row("Receive", "Bellhop-Advance")
