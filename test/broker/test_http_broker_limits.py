@@ -114,6 +114,17 @@ def test_a_limit_of_channels_ends_other_leases_only_once(own_rabbit, door, name)
     assert {door.post(f"/v1/leases/{each}/ack").status for each in leases} == {204}
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError,
+                   reason="RabbitMQ does not announce the limit, and ends the connection that the leases share")
+def test_a_first_receive_beyond_the_limit_of_channels_ends_no_lease(own_rabbit, door, name):
+    door = limited_door(own_rabbit, door, name("user"), "max-channels", 4)
+    for _ in range(10):
+        door.direct.publish("", door.queue, b"job")
+    answers = [door.post(f"/v1/queues/{door.queue}/receive") for _ in range(5)]
+    leases = [each.headers["bellhop-lease"] for each in answers if each.status == 200]
+    assert {door.post(f"/v1/leases/{each}/ack").status for each in leases} == {204}
+
+
 def test_a_503_says_why_the_broker_cannot_be_reached(door):
     answer = door({"broker": {"url": f"amqp://127.0.0.1:{rabbitmq.free_port()}"}}).post("/v1/queues/any", b"x")
     assert answer.status == 503 and "refused" in answer.problem.lower(), answer.problem
