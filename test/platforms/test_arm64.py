@@ -10,7 +10,7 @@ from machine import CHECKOUT, Machine, packages_for
 from support import amqp, slips
 from support.bellhop import Bellhop
 from support.claims import body_of
-from support.debian_root import ENVIRONMENT, debootstrap_arguments
+from support.debian_root import ENVIRONMENT, HOST_APT_SETTINGS, debootstrap_arguments
 from support.publishing import MIB, key_of
 from support.s3 import S3rver
 
@@ -50,6 +50,8 @@ def unpacked(debian, with_arm64, tmp_path_factory):
     subprocess.run(["debootstrap", "--foreign", "--arch=arm64", *debootstrap_arguments("forky", root)], check=True)
     subprocess.run(["git", "clone", "--quiet", debian.path(CHECKOUT), root / "bellhop"], check=True)
     shutil.copy("/etc/hosts", root / "etc")
+    (root / HOST_APT_SETTINGS).parent.mkdir(parents=True, exist_ok=True)
+    shutil.copy(debian.folder / HOST_APT_SETTINGS, root / HOST_APT_SETTINGS)
     debian.with_ccache(f"cmake --preset release {CROSS}\n"
                        "cmake --build --preset release -j $JOBS --target bellhop\n"
                        "cp build/release/daemon/bellhop /srv/arm64/program")

@@ -28,6 +28,7 @@ ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:
 # Mounts go with the process that sees them.
 ENTER = ["unshare", "--mount", "--propagation", "private", "sh", "-c"]
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "bellhop"
+HOST_APT_SETTINGS = "etc/apt/apt.conf.d/50host"
 LOCAL_AUTHORITIES = "/usr/local/share/ca-certificates"
 
 
@@ -72,6 +73,8 @@ class DebianRoot:
         subprocess.run(["cp", "-a", "--reflink=auto", f"{original}/.", self.folder], check=True)
         for name in ("resolv.conf", "hosts"):
             shutil.copy(f"/etc/{name}", self.folder / "etc" / name)
+        # The root reaches the host's mirror. If that serves snapshots, the host's apt has been told to accept their age.
+        (self.folder / HOST_APT_SETTINGS).write_bytes(subprocess.check_output(["apt-config", "dump", "Acquire::Check-Valid-Until"]))
         self.path("/etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n")
         if not packages:
             self.run("apt-get", "update", "-q")
