@@ -61,6 +61,7 @@ int main(int argc, char** argv) {
   if (options.mode == "http" || options.mode == "management") lockstep_http(options);
   if (options.mode == "channels") lockstep_amqp(options);
   if (options.mode == "decrypt") decrypt(options);
+  if (options.mode == "offload") offload(options);
   if (options.mode == "restore") restore(options);
   if (options.mode == "peek") peek(options);
   if (options.mode == "expect") expect(options);

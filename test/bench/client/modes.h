@@ -31,6 +31,8 @@ void lockstep_http(const Options& options);
 void lockstep_amqp(const Options& options);
 // Reads, decrypts and hands over the `count` payloads in `directory`, and consumes as many small messages.
 void decrypt(const Options& options);
+// Listens at the second endpoint until it is killed, and sends the first one a claim for each publish.
+void offload(const Options& options);
 // Listens at the second endpoint until it is killed, and restores the claims that the first one delivers.
 void restore(const Options& options);
 // Takes one message off the queue and prints its properties as --properties takes them.

@@ -26,7 +26,8 @@ Options parse_options(int argc, char** argv) {
   app.add_option("mode", options.mode)
       ->required()
       ->check(CLI::IsMember({"publish", "consume", "latency", "huge", "crowd", "churn", "paced", "http",
-                             "management", "channels", "decrypt", "restore", "peek", "expect", "hold"}));
+                             "management", "channels", "decrypt", "offload", "restore", "peek", "expect",
+                             "hold"}));
   app.add_option("--endpoint", options.endpoints,
                  "tcp:HOST:PORT or unix:PATH; latency takes several, and echo-tcp, echo-unix")
       ->required();
@@ -41,7 +42,7 @@ Options parse_options(int argc, char** argv) {
       ->check(CLI::Range(uint64_t{8}, uint64_t{1} << 40));
   app.add_option("--body-file", options.body_file, "publish: a body is the first --size bytes of this file")
       ->check(CLI::ExistingFile);
-  app.add_option("--directory", options.directory, "decrypt, restore: a filesystem store")
+  app.add_option("--directory", options.directory, "decrypt, offload, restore: a filesystem store")
       ->check(CLI::ExistingDirectory);
   app.add_option("--window", options.window, "publishes unconfirmed at most")->check(CLI::PositiveNumber);
   app.add_option("--rate", options.rate_per_s,

@@ -6,30 +6,25 @@
 
 #include <fcntl.h>
 #include <sys/sendfile.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/uio.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
-#include <memory>
-#include <optional>
 #include <semaphore>
 #include <thread>
 
 #include "daemon/claims/payload_hash.h"
-#include "test/bench/client/connection.h"
+#include "test/bench/client/bare_proxy.h"
 #include "test/bench/client/fail.h"
 #include "test/bench/client/modes.h"
+#include "test/bench/client/wire.h"
 
 namespace bellhop::bench {
 namespace {
 
 constexpr size_t body_frame_bytes = 128 * 1024 - 8, hashed_piece_bytes = 256 * 1024, kept_bytes_max = 1 << 20;
-constexpr size_t frame_head_bytes = 7, claim_mark_bytes = 3;
 
 // What goes to the client next. Without frames: the connection has ended.
 struct Parcel {
@@ -38,17 +33,6 @@ struct Parcel {
   size_t size_bytes = 0;
   std::vector<uint8_t> payload = std::vector<uint8_t>(kept_bytes_max);
 };
-
-// Returns the frame's offset, or nothing at the end.
-std::optional<size_t> append_next_frame(FILE* broker, std::vector<uint8_t>& out) {
-  std::array<uint8_t, frame_head_bytes> head{};
-  if (std::fread(head.data(), head.size(), 1, broker) != 1) return std::nullopt;
-  const size_t at = out.size(), rest_bytes = size_t{Reader(std::span(head).subspan(3)).u32()} + 1;
-  Writer(out).raw(head);
-  out.resize(out.size() + rest_bytes);
-  if (std::fread(&out[at + head.size()], rest_bytes, 1, broker) != 1) fail("a frame broke off");
-  return at;
-}
 
 void verify_payload(const std::string& path, Parcel& parcel) {
   parcel.file = open(path.c_str(), O_RDONLY | O_CLOEXEC);
@@ -125,32 +109,14 @@ void relay_deliveries(FILE* broker, int client, const std::string& directory, st
   }
 }
 
-void relay_client(int client, int broker) {
-  std::vector<uint8_t> bytes(65536);
-  for (ssize_t count = 0; (count = read(client, bytes.data(), bytes.size())) > 0;) {
-    if (write(broker, bytes.data(), static_cast<size_t>(count)) != count) fail_errno("write");
-  }
-  shutdown(broker, SHUT_RDWR);
-}
-
 }  // namespace
 
 void restore(const Options& options) {
-  sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
-  options.endpoints.at(1).copy(address.sun_path, sizeof address.sun_path - 1, std::size("unix:") - 1);
-  const int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (bind(listener, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0 || listen(listener, 8) != 0)
-    fail_errno("listen at " + options.endpoints[1]);
   std::vector<Parcel> parcels(options.window);
-  for (int client = 0; (client = accept4(listener, nullptr, nullptr, SOCK_CLOEXEC)) >= 0; close(client)) {
-    const int buffer_bytes = 208 * 1024;  // as bellhop's
-    setsockopt(client, SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes);
-    const int broker = connect_to(options.endpoints[0]);
-    fcntl(broker, F_SETFL, 0);
-    const std::unique_ptr<FILE, int (*)(FILE*)> frames(fdopen(broker, "r"), std::fclose);
-    const std::jthread acknowledging(relay_client, client, broker);
-    relay_deliveries(frames.get(), client, options.directory, parcels);
-  }
+  serve_clients(options, [&](int client, int broker) {
+    const std::jthread acknowledging(pass_on, client, broker);
+    relay_deliveries(frames_of(broker).get(), client, options.directory, parcels);
+  });
 }
 
 }  // namespace bellhop::bench

@@ -14,7 +14,7 @@ from .client import RATE, fresh_queue
 from .disk import seconds_to_write, ways_to_write
 from .floor import aio_context, seconds_at_floor
 from .report import line, picked, ratio_line, verdict
-from .services import BareRestorer, bellhop_with_store
+from .services import BareProxy, bellhop_with_store
 
 KIB = 1 << 10
 WORKS = {
@@ -45,7 +45,7 @@ def c6(bench):
     """Consuming."""
     if bench.bellhop_binary:
         store, bellhop = bellhop_with_store(bench)
-        floor = BareRestorer(bench, store)
+        floor = BareProxy(bench, "restore", store)
         for queue_type in bench.queue_types:
             consume_rates(bench, bellhop, floor, store, queue_type)
         floor.stop()

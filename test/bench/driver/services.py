@@ -167,12 +167,12 @@ listen broker
         self.launch(["haproxy", "-db", "-f", path])
 
 
-class BareRestorer(Proxy):
-    """The least that restores the claims of a store's folder: client/restore.cpp."""
+class BareProxy(Proxy):
+    """The least that makes or restores the claims of a store's folder: client/offload.cpp or client/restore.cpp."""
 
-    def __init__(self, bench, store):
-        super().__init__(bench.folder, "restorer")
-        command = bench.client.command("restore", [bench.broker.endpoint, self.unix], directory=store, window=4)
+    def __init__(self, bench, mode, store):
+        super().__init__(bench.folder, mode)
+        command = bench.client.command(mode, [bench.broker.endpoint, self.unix], directory=store, window=4)
         self.process = processes.start(command, self.log_path)
         processes.wait_until(lambda: processes.accepts(self.unix), self.name, self.process, self.log_path)
 

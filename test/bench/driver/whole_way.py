@@ -8,14 +8,14 @@ from . import directories, processes
 from .client import CPU, RATE, fresh_queue
 from .report import picked, ratio_line
 from .runs import confirming
-from .services import HAProxy, bellhop_with_store
+from .services import BareProxy, HAProxy, bellhop_with_store
 
 WORKS = {"1 KiB": {"size": 1 << 10, "count": 16384, "window": 500},
          "16 KiB": {"size": 16 << 10, "count": 6144, "window": 256},
          **{title: work | {"count": 2 * work["count"]} for title, work in directories.WORKS.items()}}
 TARGETS = {"64 KiB": 1.1, "256 KiB": 1.5, "1 MiB": 1.5, "10 MiB": 1.5}
 # These bodies stay in the message, so the floor is a proxy on each side that only copies bytes.
-WITH_FLOOR = ("1 KiB", "16 KiB")
+INLINE = ("1 KiB", "16 KiB")
 DIRECT = (None, None)
 
 
@@ -53,22 +53,26 @@ def e1(bench):
         return
     store, *sidecars = two_sidecars(bench)
     haproxies = [HAProxy(bench.folder, bench.broker) for _ in sidecars]
+    bare = [BareProxy(bench, mode, store) for mode in ("offload", "restore")]
     for queue_type in bench.queue_types:
         for title, work in bench.chosen(WORKS).items():
             ways = {"direct": DIRECT, "bellhop": sidecars}
             compared = [("bellhop", "direct", TARGETS.get(title))]
-            if title in WITH_FLOOR:
+            if title in INLINE:
                 ways["HAProxy"] = haproxies
                 compared += ("HAProxy", "direct", None), ("bellhop", "HAProxy", 1)
+            elif queue_type == "classic":
+                ways["floor"] = bare
+                compared += ("floor", "direct", None), ("bellhop", "floor", 0.9)
             results = bench.interleaved({name: partial(whole_way, bench, store, *ends, queue_type, work)
                                          for name, ends in ways.items()})
             setting = f"unix, window {work['window']}, {queue_type}"
             for ours, theirs, at_least in compared:
                 ratio_line("E1", setting, f"{title}, {ours} / {theirs}", *picked(results, RATE, ours, theirs), "/s",
-                           at_least if queue_type == "quorum" else None)
-            if title in WITH_FLOOR:
+                           at_least if queue_type == "quorum" or theirs == "floor" else None)
+            if title in INLINE:
                 ratio_line("E1", setting, f"{title}, CPU time, bellhop / HAProxy",
                            *picked(results, CPU, "bellhop", "HAProxy"), "us")
-    for each in *sidecars, *haproxies:
+    for each in *sidecars, *haproxies, *bare:
         each.stop()
     shutil.rmtree(store)
