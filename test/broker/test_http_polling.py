@@ -3,6 +3,7 @@ active consumer."""
 
 import concurrent.futures
 import contextlib
+import sqlite3
 import time
 
 import pytest
@@ -13,7 +14,7 @@ from support.amqp import Typed
 from support.bellhop import run_cli, short_waits
 from support.drains import SHORT_DRAIN
 from support.proxy import Proxy
-from support.publishing import KIB, MIB, count, pattern
+from support.publishing import KIB, MIB, count, pattern, publisher
 from support.rabbitmq import TIME_FACTOR, version, wait_until
 
 QUORUM = {"x-queue-type": "quorum"}
@@ -83,6 +84,18 @@ def test_further_consumers_leave_no_error_in_the_brokers_log(door, queue, connec
     for _ in range(3):
         receive_by_consumer(door, wire, jobs)
     assert errors("after") == of_probe > 0
+
+
+def test_a_receive_takes_no_place_among_the_declarations_that_a_spool_remembers(door, queue, connect, tmp_path):
+    door, jobs = door({"spool": {"path": str(tmp_path / "spool")}}), queue()
+    receive_by_consumer(door, connect(door), jobs)
+    up = publisher(door.daemon)
+    up.channel.declare(door.queue)
+    up.client.close()
+    door.daemon.stop()
+    with contextlib.closing(sqlite3.connect(tmp_path / "spool" / "messages-1.db")) as database:
+        remembered = b"".join(row[0] for row in database.execute("SELECT value FROM fact WHERE name LIKE 'accepted%'"))
+    assert door.queue.encode() in remembered and jobs.encode() not in remembered
 
 
 def test_an_auto_delete_queue_outlives_its_receives(door, queue, connect):
