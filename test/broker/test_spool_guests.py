@@ -3,10 +3,10 @@
 import pytest
 
 from support import amqp
-from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, numbered, speed_up, state, wait_for
+from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, listed, numbered, speed_up, state, wait_for
 from support.bellhop import Bellhop, run_cli
 from support.publishing import KIB, count, pattern
-from support.rabbitmq import wait_until
+from support.rabbitmq import TIME_FACTOR, wait_until
 
 
 def during_outage(it):
@@ -156,6 +156,11 @@ def test_more_than_4_mib_of_guests_follow_those_that_wait_for_their_queue(it, na
     assert consumed(it, late, 120) == sent
 
 
+def allow_one_connection(rabbit, user):
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-connections">> => 1}}, '
+                '<<"test">>).')
+
+
 @pytest.mark.parametrize("when, holder", [("always", "routes"), ("outage", "guests")])
 def test_both_lanes_share_the_only_connection_that_the_broker_allows(spooling, rabbit, name, when, holder):
     user, late = name("user"), name("late")
@@ -182,14 +187,41 @@ def test_both_lanes_share_the_only_connection_that_the_broker_allows(spooling, r
     wait_for(it.daemon, waiting=stuck, forwarded=1)
     it.take(1, it.plain if stuck else it.queue)
     it.proxy.refuse()
-    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-connections">> => 1}}, '
-                '<<"test">>).')
+    allow_one_connection(rabbit, user)
     check_both_lanes()
     it.broker_leaves()
     check_both_lanes()
     it.daemon.sigterm()
     assert it.daemon.wait(60) == 0
     rabbit.delete_user(user)
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError, reason="each lane believes that its message went alone")
+def test_a_guest_that_closes_the_shared_connection_gets_no_other_message_set_aside(spooling, rabbit, name):
+    user, poison_count = name("user"), 8
+    rabbit.add_user(user, "secret")
+    it = during_outage(spooling({"spool": {"when": "always"}, "broker": {"username": user, "password": "secret"}}))
+    allow_one_connection(rabbit, user)
+    up = it.publisher(confirm=False)
+    up.channel.publish("", it.queue, b"order")
+    for _ in range(poison_count):
+        up.channel.publish("", it.plain, b"poison", headers={"ratio": float("nan")})
+    up.client.close()
+    wait_for(it.daemon, waiting=1 + poison_count)
+    find = f'P = amqqueue:get_pid(element(2, rabbit_amqqueue:lookup(rabbit_misc:r(<<"/">>, queue, <<"{it.queue}">>))))'
+    rabbit.eval(f"{find}, sys:suspend(P), timer:apply_after({int(30_000 * TIME_FACTOR)}, sys, resume, [P]).")
+
+    def set_aside_orders():
+        return [each for each in listed(it.daemon, "--set-aside") if each["routing_key"] == it.queue]
+
+    try:
+        it.broker_returns()
+        wait_until(lambda: state(it.daemon)["waiting"] == 0 or set_aside_orders(), 90, "an outcome", pause_s=0.3)
+        assert set_aside_orders() == []
+    finally:
+        rabbit.eval(f"{find}, sys:resume(P).")
+        it.daemon.stop()
+        rabbit.delete_user(user)
 
 
 def flood(it, sent):
