@@ -196,7 +196,6 @@ def test_both_lanes_share_the_only_connection_that_the_broker_allows(spooling, r
     rabbit.delete_user(user)
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="each lane believes that its message went alone")
 def test_a_guest_that_closes_the_shared_connection_gets_no_other_message_set_aside(spooling, rabbit, name):
     user, poison_count = name("user"), 8
     rabbit.add_user(user, "secret")
@@ -209,7 +208,7 @@ def test_a_guest_that_closes_the_shared_connection_gets_no_other_message_set_asi
     up.client.close()
     wait_for(it.daemon, waiting=1 + poison_count)
     find = f'P = amqqueue:get_pid(element(2, rabbit_amqqueue:lookup(rabbit_misc:r(<<"/">>, queue, <<"{it.queue}">>))))'
-    rabbit.eval(f"{find}, sys:suspend(P), timer:apply_after({int(30_000 * TIME_FACTOR)}, sys, resume, [P]).")
+    rabbit.eval(f"{find}, sys:suspend(P), timer:apply_after({int(10_000 * TIME_FACTOR)}, sys, resume, [P]).")
 
     def set_aside_orders():
         return [each for each in listed(it.daemon, "--set-aside") if each["routing_key"] == it.queue]

@@ -12,6 +12,8 @@ class PoisonSearch {
  public:
   // Whether this message must wait until no other is under way.
   bool must_wait(uint64_t id) const { return std::min(id, last_id_) <= suspects_to_id_; }
+  bool is_suspect(uint64_t id) const { return id <= suspects_to_id_; }
+  bool has_sent_suspect_last() const { return is_suspect(last_id_); }
   void note_sent(uint64_t id) {
     last_id_ = id;
     highest_id_ = std::max(highest_id_, id);
