@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <span>
 
@@ -27,6 +28,12 @@ using Clock = std::chrono::steady_clock;
 constexpr int open_flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
 constexpr size_t piece_bytes = 256 * 1024;
 constexpr std::chrono::milliseconds part_max{5};
+
+// The allocator maps a buffer of 1 MiB by itself, and it then begins 16 bytes into a page. On AMD's Zen 3 the
+// kernel's copy to that place is four times slower than to any other (base/put_in_steps.h has the cause).
+bool is_slow_to_read_into(const Buffer& buffer) {
+  return reinterpret_cast<uintptr_t>(buffer.data()) % 4096 == 16;
+}
 
 //   start ─► open ─┬─ small: read whole ─────────────────────────────────┬─► done
 //                  └─ large: verify a part ─► ... ─► verify a part ─► ───┘
@@ -141,10 +148,14 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   // Reads a small object as far as that needs no disk. Each piece is hashed while the processor's cache has
   // it.
   bool read_cached() {
+    const bool takes_detour = size_bytes_ > piece_bytes && is_slow_to_read_into(*kept_);
+    const std::shared_ptr<Buffer> detour = takes_detour ? core_->buffers.take(piece_bytes) : nullptr;
     while (offset_ < size_bytes_) {
-      const std::span<uint8_t> piece(kept_->data() + offset_, next_piece_bytes());
+      uint8_t* const place = kept_->data() + offset_;
+      const std::span<uint8_t> piece(takes_detour ? detour->data() : place, next_piece_bytes());
       if (!read_if_cached(file_->get(), offset_, piece)) return false;
       hash_.update(piece);
+      if (takes_detour) std::ranges::copy(piece, place);
       offset_ += piece.size();
     }
     return true;

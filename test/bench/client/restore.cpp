@@ -31,7 +31,9 @@ struct Parcel {
   std::vector<uint8_t> frames;  // up to the content header
   int file = -1;
   size_t size_bytes = 0;
-  std::vector<uint8_t> payload = std::vector<uint8_t>(kept_bytes_max);
+  // On AMD's Zen 3, reads are four times slower at the place where the allocator begins so large a buffer.
+  std::vector<uint8_t> room = std::vector<uint8_t>(kept_bytes_max + 64);
+  std::span<uint8_t> payload = std::span(room).last(kept_bytes_max);
 };
 
 void verify_payload(const std::string& path, Parcel& parcel) {
