@@ -44,7 +44,8 @@ BLOCKS = {
         "- Through a quorum queue, messages of 1 MiB go at {E1 compared: 1 MiB, bellhop / direct} a direct connection, "
         "and messages of 10 MiB at {E1 compared: 10 MiB, bellhop / direct} a direct connection. On a cluster of three "
         "nodes, messages of 1 MiB go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection. Through "
-        "a classic queue, both sizes go at about the direct rate.\n"
+        "a classic queue, messages of 1 MiB go at {classic compared: 1 MiB, bellhop / direct} a direct connection, and messages of "
+        "10 MiB at {classic compared: 10 MiB, bellhop / direct} a direct connection.\n"
         "- While 8 MiB bodies flow through that cluster, another service's small publishes take "
         "{N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
@@ -66,9 +67,10 @@ BLOCKS = {
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
               "{E1 range: @, bellhop / direct}", *SIZES)),
     "classic": table(
-        "classic queue | direct, messages/s | through bellhop | ratio | range of the ratio",
+        "classic queue | direct, messages/s | through bellhop | ratio | range of the ratio | ratio of bare proxies",
         *each("@ | {classic theirs: @, bellhop / direct} | {classic ours: @, bellhop / direct} | "
-              "{classic: @, bellhop / direct} | {classic range: @, bellhop / direct}", *list(SIZES)[2:])),
+              "{classic: @, bellhop / direct} | {classic range: @, bellhop / direct} | "
+              "{classic: @, floor / direct}", *list(SIZES)[2:])),
     "classic-machine": (
         "Measured with bellhop {bellhop classic} and RabbitMQ {rabbitmq classic}, on {cpus classic} processors "
         "({processor classic}). {note classic}"),
