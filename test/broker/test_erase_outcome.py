@@ -116,10 +116,11 @@ def test_all_reads_the_queues_again_only_for_a_further_run(fleet, site, tmp_path
         wait_events(line, f"job-{number}", 2)
     fail_job(0, "ana")
     fail_job(1, "bo")
-    erase(line, "ana", "--all")
+    said = erase(line, "ana", "--all", "--json")
     # Each reading counts against a delivery limit.
     stranger = line.raw("a.dlq")
-    assert stranger.headers.get("x-acquired-count", stranger.headers.get("x-delivery-count")) == 1
+    assert stranger.headers.get("x-acquired-count", stranger.headers.get("x-delivery-count")) == 1, (
+        f"{said.stdout}{said.stderr}The next message has {line.raw('a.dlq').headers}")
 
     site.direct.call("queue.delete", queue=STREAM)
     fail_job(2, "bo")
