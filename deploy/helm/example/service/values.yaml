@@ -11,6 +11,6 @@ monitoringNamespace: monitoring
 # The values of the library chart. These are the small size of docs/kubernetes.md, "Three sizes".
 bellhop:
   resources:
-    requests: { cpu: 100m, memory: 64Mi }
+    requests: { cpu: 100m, memory: 96Mi }
     limits: { memory: 256Mi }
   scratchSize: 512Mi
