@@ -113,14 +113,15 @@ def test_all_reads_the_queues_again_only_for_a_further_run(fleet, site, tmp_path
     def fail_job(number, customer):
         line.start(document(number, "original"), message_id=f"job-{number}", correlation_id=customer)
         assert verdict(line.channel, "bellhop.fail", line.take("a")) == "ack"
-        wait_events(line, f"job-{number}", 2)
+        # `runs ID` would read the queue while the stream has only the start. The list never does.
+        wait_until(lambda: f'"job-{number}"' in run_cli("runs", "--failed", "--json", "--config",
+                                                        line.daemon.config_path).stdout, TIMEOUT_S, "its failure")
     fail_job(0, "ana")
     fail_job(1, "bo")
-    said = erase(line, "ana", "--all", "--json")
+    erase(line, "ana", "--all")
     # Each reading counts against a delivery limit.
     stranger = line.raw("a.dlq")
-    assert stranger.headers.get("x-acquired-count", stranger.headers.get("x-delivery-count")) == 1, (
-        f"{said.stdout}{said.stderr}The next message has {line.raw('a.dlq').headers}")
+    assert stranger.headers.get("x-acquired-count", stranger.headers.get("x-delivery-count")) == 1
 
     site.direct.call("queue.delete", queue=STREAM)
     fail_job(2, "bo")
