@@ -223,6 +223,29 @@ def test_a_guest_that_closes_the_shared_connection_gets_no_other_message_set_asi
         rabbit.delete_user(user)
 
 
+def test_a_guest_whose_exchange_closes_the_shared_connection_is_found_while_orders_flow(spooling, rabbit, name):
+    user, order_count = name("user"), 1500
+    rabbit.add_user(user, "secret")
+    it = during_outage(spooling({"spool": {"when": "always", "drain_rate": 25}, "limits": {"drain_timeout": "1s"},
+                                 "broker": {"username": user, "password": "secret"}}))
+    allow_one_connection(rabbit, user)
+    up = it.publisher(confirm=False)
+    up.channel.publish(b"\xff", "poison", b"poison")
+    for body in numbered(order_count):
+        up.channel.publish("", it.queue, body)
+    up.client.close()
+    wait_for(it.daemon, waiting=1 + order_count)
+    it.proxy.delay(0.05)  # so that some order is always under way
+    try:
+        it.broker_returns()
+        wait_until(lambda: state(it.daemon)["set_aside"], 60, "a message that is set aside", pause_s=0.3)
+        assert [each["routing_key"] for each in listed(it.daemon, "--set-aside")] == ["poison"]
+        assert state(it.daemon)["forwarded"] < 500  # four closes find it, with a few dozen orders between them
+    finally:
+        it.daemon.stop()
+        rabbit.delete_user(user)
+
+
 def flood(it, sent):
     """Returns when the client is blocked. bellhop reads 4 MiB beyond that."""
     up = it.publisher(confirm=False)

@@ -34,6 +34,7 @@ class ExchangeChecks {
   // if the broker does not say. Precondition: the exchange is there.
   void with_type(const std::string& exchange, std::function<void(const std::string& type)> answer);
   bool awaits_type(const std::string& exchange) const { return type_awaited_.contains(exchange); }
+  bool is_idle() const { return channel_.is_idle(); }
   uint16_t channel() const { return channel_.id(); }
   bool on_frame(const proto::Frame& frame, uint64_t now_ms) {
     now_ms_ = now_ms;
