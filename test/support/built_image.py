@@ -50,8 +50,8 @@ def import_debian(engine, debian, name):
     debian.add_micromamba("/bin")
     subprocess.run(["tar", "-C", debian.folder, "-cf", engine.folder / "debian.tar", "."], check=True)
     container = engine.run(["buildah", "from", "scratch"]).stdout.strip()
-    engine.run(["buildah", "add", container, engine.folder / "debian.tar", "/"])
-    engine.run(["buildah", "commit", "--rm", container, name])
+    engine.run(["buildah", "add", container, engine.folder / "debian.tar", "/"], timeout=900)
+    engine.run(["buildah", "commit", "--rm", container, name], timeout=900)
 
 
 def _build(engine, path):
