@@ -46,7 +46,7 @@ BLOCKS = {
         "nodes, messages of 1 MiB go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection. Through "
         "a classic queue, messages of 1 MiB go at {classic compared: 1 MiB, bellhop / direct} a direct "
         "connection, and messages of 10 MiB at {classic compared: 10 MiB, bellhop / direct} a direct connection.\n"
-        "- While 8 MiB bodies flow through that cluster, another service's small publishes take "
+        "- While 8 MiB bodies flow through a cluster of three nodes, another service's small publishes take "
         "{N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
         "- A cloud's bucket adds tens of milliseconds to each body that it stores. On a model of S3, a publisher that "
