@@ -337,8 +337,10 @@ TEST_CASE("what earlier releases took for text is still text", "[config]") {
 }
 
 // yaml-cpp 0.7 takes a lone CR for text. For 0.8 it ends a comment or a key, but does not reset the column.
+// With 0.9, none of these files loads.
 TEST_CASE("a CR line end is named, whether or not the file loads", "[config]") {
   const bool is_text = !load_text("broker:\r  url: amqp://h\r", "f").errors.empty();
+  const bool is_text_in_comment = load_text(form_broker + "# a\rservice: b", "f").errors.empty();
   const auto check = [](const std::string& yaml, bool loads, const std::string& place) {
     const Loaded loaded = load_text(yaml, "f");
     CHECK_THAT((loads ? loaded.warnings : loaded.errors).at(0),
@@ -346,5 +348,5 @@ TEST_CASE("a CR line end is named, whether or not the file loads", "[config]") {
   };
   check("broker:\r  url: amqp://h\r", !is_text, "f:1:8");
   check("# a comment\rbroker:\r  url: amqp://h\r", !is_text, "f:1:12");
-  check(form_broker + "# a comment\rlog: { level: debug }", is_text, "f:2:12");
+  check(form_broker + "# a comment\rlog: { level: debug }", is_text_in_comment, "f:2:12");
 }
