@@ -17,7 +17,7 @@ ARG MICROMAMBA=docker.io/mambaorg/micromamba:2
 FROM ${MICROMAMBA} AS micromamba
 
 FROM ${BASE} AS build
-RUN apt-get update && apt-get install -y --no-install-recommends libc6-dev binutils ninja-build ccache pkg-config librabbitmq-dev libuv1-dev \
+RUN apt-get update && apt-get install -y --no-install-recommends libc6-dev binutils ninja-build make ccache pkg-config librabbitmq-dev libuv1-dev \
       libspdlog-dev libpugixml-dev libyaml-cpp-dev libxxhash-dev nlohmann-json3-dev libcli11-dev libcurl4-openssl-dev libssl-dev libmicrohttpd-dev libsqlite3-dev libzstd-dev \
       prometheus-cpp-dev ca-certificates && rm -rf /var/lib/apt/lists/*
 WORKDIR /src

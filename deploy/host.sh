@@ -57,7 +57,7 @@ missing_tools() {
   old_tools "$@"
   listed_packages "$@" | sort -u | while read -r package command; do
     case $package in
-      ccache | mold | ca-certificates) ;;  # it works without them
+      ccache | make | mold | ca-certificates) ;;  # it works without them
       python3) [ -x /usr/bin/python3 ] || echo "Python 3 as /usr/bin/python3" ;;
       python3-*)
         module=${package#python3-} module=${module#qpid-} module=${module//-/_}

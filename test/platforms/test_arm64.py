@@ -33,7 +33,7 @@ def debian():
         machine.install_toolchain()  # for CMake
         machine.in_checkout("dpkg --add-architecture arm64 && apt-get update")
         machine.apt("g++-16-aarch64-linux-gnu", "git", "ninja-build", "qemu-user", "python3-jsonschema", "python3-yaml",
-                    "ccache", "pkgconf:arm64", "libcatch2-dev:arm64",
+                    "ccache", "make", "pkgconf:arm64", "libcatch2-dev:arm64",
                     *(each if each in HEADERS_ONLY else f"{each}:arm64" for each in libraries))
         yield machine
 
