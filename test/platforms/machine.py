@@ -45,6 +45,8 @@ class Machine(DebianRoot):
 
     def in_checkout(self, script, **env):
         """The output of a script that must succeed. No process outlives it."""
+        # npm has its own list of authorities, which lacks that of a site's proxy.
+        env.setdefault("NODE_EXTRA_CA_CERTS", "/etc/ssl/certs/ca-certificates.crt")
         logged = f'cd {CHECKOUT} && bash -euc "$0" 2>&1 | tee -a {self.log}'
         return self.run("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "bash", "-o", "pipefail", "-c",
                         logged, script, timeout=7200, JOBS=os.environ.get("JOBS", "2"), **env).stdout

@@ -52,7 +52,8 @@ def installed(request, debian, monkeypatch):
     # With this link a path in the root is the same from outside and from inside.
     link = debian.path(debian.folder)
     link.symlink_to("/")
-    yield {"folder": debian.path(f"/srv/{request.param}"), "wrapper": debian.command()}
+    # Elsewhere on the root filesystem, bellhop would take a new store for a volume that is not mounted.
+    yield {"folder": debian.path(f"/tmp/{request.param}"), "wrapper": debian.command()}
     link.unlink()
     away.rename(checkout)
 
