@@ -72,7 +72,7 @@ def test_the_unit_tests_pass(debian):
     assert "aarch64" in debian.in_checkout("aarch64-linux-gnu-objdump -f build/dev/daemon/bellhop")
     assert debian.in_checkout("qemu-aarch64 build/dev/daemon/bellhop --version").startswith("bellhop ")
     said = debian.in_checkout("ctest --test-dir build/dev --output-on-failure -j $JOBS -R '^unit_'")
-    assert ", 0 tests failed" in said and all(f"unit_{part}" in said for part in ("proto", "config", "daemon"))
+    assert "100% tests passed" in said and all(f"unit_{part}" in said for part in ("proto", "config", "daemon"))
 
 
 @pytest.mark.parametrize("store", ["directory", "bucket"])
