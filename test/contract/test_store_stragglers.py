@@ -35,7 +35,13 @@ def warm(setting):
     return here
 
 
-def test_a_request_that_hangs_or_trickles_is_sent_again(warm, cloud):
+def test_a_request_that_hangs_or_trickles_is_sent_again(setting, cloud):
+    # Twenty requests at once can take seconds on a busy machine. bellhop would then wait five times as long.
+    warm = setting(retries=0)
+    warm.consume()
+    for _ in range(20):
+        warm.publish(PAYLOAD)
+        warm.expect(PAYLOAD)
     for method, act in ("PUT", Hang()), ("GET", Hang()), ("GET", Trickle()):
         answer_next(cloud, method, act)
         warm.publish(PAYLOAD)
