@@ -2,7 +2,6 @@
 
 import pytest
 
-from support import amqp
 from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, listed, numbered, speed_up, state, wait_for
 from support.bellhop import Bellhop, run_cli
 from support.publishing import KIB, count, pattern
@@ -293,7 +292,6 @@ def test_a_large_blocked_guest_holds_up_no_smaller_one_that_fits(spooling):
     assert consumed(it, it.plain, 3) == [rows[0], report, rows[1]]
 
 
-@pytest.mark.xfail(strict=True, raises=amqp.Closed, reason="blocked clients count towards limits.sessions")
 def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
     requests = [flood(it, [pattern(300 * KIB)] * 2) for _ in range(3)]
@@ -302,6 +300,25 @@ def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
     orders = it.publisher()
     orders.channel.publish("", it.queue, b"order")
     orders.channel.expect("basic.ack")
+
+
+def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 2}}, store=None))
+    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
+    *kept, newest = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
+    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 65,
+               what="65 blocked clients")
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
+    close = newest.client.expect("connection.close")
+    assert close.reply_code == 320 and "raise limits.sessions" in close.reply_text
+    wait_until(lambda: drops(it) == 1, what="the count of its publish")
+    it.broker_returns()
+    assert sorted(consumed(it, it.plain, 65)) == sorted(rows[:-1])
+    for each in kept:
+        each.client.expect("connection.unblocked")
+        each.client.close()
 
 
 def test_the_share_is_still_full_after_a_restart(small):

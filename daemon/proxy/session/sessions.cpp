@@ -90,7 +90,7 @@ bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
   size_t leaving = 0;
   for (const auto& [id, session] : sessions_) {
     if (!session->is_counted() || (tcp && !session->is_tcp())) continue;
-    if (session->is_orphaned()) {
+    if (session->is_orphaned() || session->has_waiting_guest()) {
       served--;
     } else if (session->is_leaving()) {
       leaving++;
@@ -99,18 +99,25 @@ bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
   return served - leaving >= limit || served >= limit + std::max(limit, leaving_max);
 }
 
-// Stops the oldest of those that have outlived their clients. They log and count what they drop.
+// Those that are stopped log and count what they drop.
 void Sessions::limit_orphans(size_t count_max) {
   if (sessions_.size() <= count_max) return;
-  std::vector<uint64_t> ids;
+  std::vector<uint64_t> ids, blocked;  // who stands in front may stay
   for (const auto& [id, session] : sessions_) {
-    if (session->is_orphaned()) ids.push_back(id);
+    if (session->is_orphaned()) {
+      ids.push_back(id);
+    } else if (session->is_counted() && session->has_waiting_guest()) {
+      blocked.push_back(id);
+    }
   }
   std::ranges::sort(ids, std::greater());
+  std::ranges::sort(blocked);
+  ids.insert(ids.end(), blocked.begin(), blocked.end());
   for (size_t at = count_max; at < ids.size(); ++at)
-    sessions_[ids[at]]->stop("more than " + std::to_string(count_max) +
-                                 " clients have left publishes behind: raise limits.sessions",
-                             orphans_stop_ms);
+    sessions_[ids[at]]->stop(
+        "more than " + std::to_string(count_max) +
+            " clients have left publishes behind or wait for the spool: raise limits.sessions",
+        orphans_stop_ms);
 }
 
 void Sessions::ended(uint64_t id) {
