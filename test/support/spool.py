@@ -52,3 +52,9 @@ class Spooling:
 
     def take(self, count, queue=None):
         return [self.direct.get_wait(queue or self.queue) for _ in range(count)]
+
+
+def during_outage(it):
+    it.publisher().client.close()
+    it.broker_leaves()
+    return it
