@@ -44,6 +44,7 @@ class RequiredDeclarations {
   void release();
   // Call it in each turn, before any message is sent.
   void make_owed();
+  bool is_idle() const { return channel_.is_idle(); }
   bool is_making_owed() const { return making_.has_value(); }
 
   // They have the queue that `publish` names, or its exchange has a binding and some binding may match it.
