@@ -238,3 +238,25 @@ def test_the_flags_of_a_passive_declaration_do_not_matter_during_an_outage(spool
     spool(up, "amq.direct", name(), [b"x"])
     it.broker_returns()
     assert [each.body for each in it.take(1, name())] == [b"x"]
+
+
+@pytest.mark.xfail(strict=True, raises=AssertionError,
+                   reason="each new declaration makes the forwarder repeat all of them before its next message")
+def test_a_backlog_is_forwarded_while_a_publisher_declares_a_queue_for_each_message(spooling, name):
+    def declare_and_publish(up, numbers):
+        for number in numbers:
+            up.channel.declare(queue := name(f"spooled.job{number}"), durable=True)
+            up.channel.publish("", queue, b"job")
+            up.channel.expect("basic.ack")
+
+    it = spooling({"limits": {"drain_timeout": "1s"}})
+    up = it.publisher()
+    declare_and_publish(up, range(80))
+    it.broker_leaves()
+    up.channel.publish("", it.queue, b"order")
+    up.channel.expect("basic.ack")
+    up.client.close()
+    it.proxy.delay(0.05)  # so the 80 declarations take 8 s, and the further ones at least 12 s
+    it.broker_returns()
+    declare_and_publish(it.publisher(), range(80, 200))
+    assert it.direct.count(it.queue) == 1
