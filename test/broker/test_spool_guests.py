@@ -207,6 +207,19 @@ def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
     orders.channel.expect("basic.ack")
 
 
+def test_blocked_clients_lock_no_other_out_if_the_broker_returns_in_an_alarm(spooling, own_rabbit):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
+    requests = [flood(it, [pattern(300 * KIB)] * 2)] + [flood(it, [pattern(300 * KIB)]) for _ in range(3)]
+    own_rabbit.block()
+    it.broker_returns()
+    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) >= 3, what="three in the alarm")
+    it.publisher().client.close()
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 5) == [pattern(300 * KIB)] * 5
+    for each in requests:
+        each.client.abort()
+
+
 def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 2}}, store=None))
     rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
