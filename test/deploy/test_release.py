@@ -14,8 +14,7 @@ import pytest
 import yaml
 
 from support.bellhop import binary
-from support.built_image import VERSION
-from support.documents import ROOT
+from support.documents import ROOT, VERSION
 from support.rabbitmq import free_port
 
 WORKFLOWS = {path.stem: yaml.safe_load(path.read_text()) for path in (ROOT / ".github/workflows").iterdir()}

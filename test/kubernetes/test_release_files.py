@@ -13,8 +13,7 @@ import threading
 import pytest
 
 from manifests import KUBERNETES, KUSTOMIZATIONS, documents_of, kubectl, one, render, rendered
-from support.built_image import VERSION
-from support.documents import ROOT
+from support.documents import ROOT, VERSION
 
 RELEASE = f"{VERSION}-rc.1"
 IMAGE = f"ghcr.io/acme/bellhop:{RELEASE}"

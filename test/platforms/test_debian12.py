@@ -23,9 +23,18 @@ def from_nothing(machine, command, passed):
     return cpu_minutes() - before
 
 
+def add_security_updates(machine):
+    """Debian's installer and images have that archive, but debootstrap leaves it out. Only it has clang 22."""
+    sources = machine.path("/etc/apt/sources.list")
+    _, mirror, release, component = sources.read_text().split()
+    sources.write_text(f"{sources.read_text()}deb {mirror}-security {release}-security {component}\n")
+    machine.run("apt-get", "update", "-q")
+
+
 @pytest.fixture(scope="module")
 def debian():
     with Machine("debian12", "bookworm") as machine:
+        add_security_updates(machine)
         machine.clone()
         machine.own_packages = machine.run("apt-mark", "showmanual").stdout.split()
         machine.install_toolchain()

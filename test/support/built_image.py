@@ -5,17 +5,16 @@ import fcntl
 import hashlib
 import os
 import pathlib
-import re
 import shutil
 import subprocess
 
 from .bellhop import ROOT
 from .container import Engine
 from .debian_root import DebianRoot
+from .documents import VERSION
 
 NAME = "bellhop:tested"
 MICROMAMBA = "localhost/micromamba"
-VERSION = re.search(r"^project\(bellhop VERSION ([0-9.]+)", (ROOT / "CMakeLists.txt").read_text(), re.M)[1]
 
 
 def _sources():

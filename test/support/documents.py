@@ -5,6 +5,7 @@ import pathlib
 import re
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+VERSION = re.search(r"^project\(bellhop VERSION ([0-9.]+)", (ROOT / "CMakeLists.txt").read_text(), re.M)[1]
 FOLDERS = ("config", "daemon", "proto", "test", "deploy", "docs", ".ci")
 SUFFIXES = (".h", ".cpp", ".c", ".py", ".md", ".sh", ".js", ".rb", ".php", ".pl", ".go", ".java", ".yaml", ".cmake", ".escript")
 
