@@ -207,17 +207,19 @@ def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
     orders.channel.expect("basic.ack")
 
 
-def test_blocked_clients_lock_no_other_out_if_the_broker_returns_in_an_alarm(spooling, own_rabbit):
+def test_an_alarm_at_the_brokers_return_locks_no_client_out_and_closes_none(spooling, own_rabbit):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
-    requests = [flood(it, [pattern(300 * KIB)] * 2)] + [flood(it, [pattern(300 * KIB)]) for _ in range(3)]
+    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
+    requests = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
     own_rabbit.block()
     it.broker_returns()
-    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) >= 3, what="three in the alarm")
+    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) >= 64, what="64 in the alarm")
     it.publisher().client.close()
     own_rabbit.unblock()
-    assert consumed(it, it.plain, 5) == [pattern(300 * KIB)] * 5
+    assert sorted(consumed(it, it.plain, 66)) == sorted(rows)
     for each in requests:
-        each.client.abort()
+        each.client.close()
+    assert "raise limits.sessions" not in it.daemon.log
 
 
 def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):

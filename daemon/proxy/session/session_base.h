@@ -39,7 +39,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   bool is_leaving() { return lifecycle().is_leaving(); }
   bool has_working_handler() { return lifecycle().has_working_handler(); }
   bool is_orphaned() { return lifecycle().is_orphaned(); }
-  bool has_waiting_guest() { return lifecycle().has_waiting_guest(); }
+  GuestWait guest_wait() { return lifecycle().guest_wait(); }
 
   bool is_tcp() const { return tcp_ != nullptr; }
   // It counts towards limits.sessions: it is neither refused nor the HTTP front end's.

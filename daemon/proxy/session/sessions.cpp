@@ -90,7 +90,7 @@ bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
   size_t leaving = 0;
   for (const auto& [id, session] : sessions_) {
     if (!session->is_counted() || (tcp && !session->is_tcp())) continue;
-    if (session->is_orphaned() || session->has_waiting_guest()) {
+    if (session->is_orphaned() || session->guest_wait() != GuestWait::none) {
       served--;
     } else if (session->is_leaving()) {
       leaving++;
@@ -106,7 +106,7 @@ void Sessions::limit_orphans(size_t count_max) {
   for (const auto& [id, session] : sessions_) {
     if (session->is_orphaned()) {
       ids.push_back(id);
-    } else if (session->is_counted() && session->has_waiting_guest()) {
+    } else if (session->is_counted() && session->guest_wait() == GuestWait::in_outage) {
       blocked.push_back(id);
     }
   }

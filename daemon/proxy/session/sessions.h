@@ -7,9 +7,10 @@
 // limits.sessions. They have a separate limit, which equals limits.sessions but is at least 64. Beyond that,
 // the oldest is closed, and its publishes are logged and counted as dropped.
 //
-// A session whose guest waits for room in the spool counts towards that separate limit too, or a service that
-// connects for each message would lock out all others during an outage. Beyond the limit these sessions are
-// closed first, beginning with the newest, because the older ones have had time to write more.
+// In an outage, a session whose guest waits for room in the spool counts towards that separate limit too, or
+// a service that connects for each message would lock out all others. Beyond the limit these sessions are
+// closed first, beginning with the newest, because the older ones have had time to write more. If they still
+// wait when the broker is back, as in an alarm, they count towards neither limit, and are not closed.
 //
 // If a consumer disconnects while an alarm blocks its connection, its broker connection is closed after 10 s.
 // The broker does not read a blocked connection, so only that close lets it requeue the deliveries.
