@@ -222,6 +222,26 @@ def test_an_alarm_at_the_brokers_return_locks_no_client_out_and_closes_none(spoo
     assert "raise limits.sessions" not in it.daemon.log
 
 
+def test_clients_that_first_wait_after_the_brokers_return_lock_no_other_out(spooling, own_rabbit):
+    it = during_outage(spooling({"limits": {"sessions": 3}}, store=None))
+    jobs, rows = [it.publisher(confirm=False) for _ in range(2)], [pattern(50 * KIB)] * 120
+    for job in jobs:
+        job.channel.publish("", it.plain, rows[0])
+    wait_for(it.daemon, waiting=2)
+    own_rabbit.block()
+    it.broker_returns()
+    for job in jobs:
+        for row in rows[1:]:
+            job.channel.publish("", it.plain, row)
+    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 2,
+               what="both jobs' wait")
+    others = [it.publisher() for _ in range(2)]
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 240) == rows * 2
+    for each in jobs + others:
+        each.client.close()
+
+
 def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 2}}, store=None))
     rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
