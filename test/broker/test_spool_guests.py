@@ -4,6 +4,7 @@ import pytest
 
 from support.backlog import NO_BROKER, bodies, config_for, hold_up_lane, numbered, speed_up, state, wait_for
 from support.bellhop import Bellhop, run_cli
+from support.guests import consumed, drops, flood
 from support.publishing import KIB, count, pattern
 from support.rabbitmq import wait_until
 from support.spool import during_outage
@@ -12,10 +13,6 @@ from support.spool import during_outage
 @pytest.fixture
 def it(spooling):
     return during_outage(spooling())
-
-
-def drops(it):
-    return it.admin.status()["publishes_dropped"]
 
 
 def test_both_routes_of_a_channel_arrive_after_a_kill(it):
@@ -38,11 +35,6 @@ def test_a_publish_with_confirms_is_still_nacked(it):
         up.channel.publish("", it.plain, b"x")
         up.channel.expect("basic.nack")
     assert state(it.daemon)["waiting"] == 0
-
-
-def consumed(it, queue, number):
-    it.direct.call("basic.consume", queue=queue, no_ack=True)
-    return [it.direct.expect("basic.deliver").body for _ in range(number)]
 
 
 def test_later_publishes_follow_until_the_backlog_has_gone(it):
@@ -150,15 +142,6 @@ def test_more_than_4_mib_of_guests_follow_those_that_wait_for_their_queue(it, na
     assert consumed(it, late, 120) == sent
 
 
-def flood(it, sent):
-    """Returns when the client is blocked. bellhop reads 4 MiB beyond that."""
-    up = it.publisher(confirm=False)
-    for body in sent:
-        up.channel.publish("", it.plain, body)
-    assert "no room" in up.client.expect("connection.blocked").reason
-    return up
-
-
 @pytest.fixture
 def small(spooling):
     return during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"drain_timeout": "10m"}}))
@@ -195,70 +178,6 @@ def test_a_large_blocked_guest_holds_up_no_smaller_one_that_fits(spooling):
     it.broker_returns()
     blocked.client.expect("connection.unblocked")
     assert consumed(it, it.plain, 3) == [rows[0], report, rows[1]]
-
-
-def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
-    requests = [flood(it, [pattern(300 * KIB)] * 2) for _ in range(3)]
-    for each in requests:
-        each.client.send(0, "connection.close", reply_code=200)
-    orders = it.publisher()
-    orders.channel.publish("", it.queue, b"order")
-    orders.channel.expect("basic.ack")
-
-
-def test_an_alarm_at_the_brokers_return_locks_no_client_out_and_closes_none(spooling, own_rabbit):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
-    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
-    requests = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
-    own_rabbit.block()
-    it.broker_returns()
-    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) >= 64, what="64 in the alarm")
-    it.publisher().client.close()
-    own_rabbit.unblock()
-    assert sorted(consumed(it, it.plain, 66)) == sorted(rows)
-    for each in requests:
-        each.client.close()
-    assert "raise limits.sessions" not in it.daemon.log
-
-
-def test_clients_that_first_wait_after_the_brokers_return_lock_no_other_out(spooling, own_rabbit):
-    it = during_outage(spooling({"limits": {"sessions": 3}}, store=None))
-    jobs, rows = [it.publisher(confirm=False) for _ in range(2)], [pattern(50 * KIB)] * 120
-    for job in jobs:
-        job.channel.publish("", it.plain, rows[0])
-    wait_for(it.daemon, waiting=2)
-    own_rabbit.block()
-    it.broker_returns()
-    for job in jobs:
-        for row in rows[1:]:
-            job.channel.publish("", it.plain, row)
-    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 2,
-               what="both jobs' wait")
-    others = [it.publisher() for _ in range(2)]
-    own_rabbit.unblock()
-    assert consumed(it, it.plain, 240) == rows * 2
-    for each in jobs + others:
-        each.client.close()
-
-
-def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 2}}, store=None))
-    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
-    *kept, newest = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
-    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 65,
-               what="65 blocked clients")
-    orders = it.publisher()
-    orders.channel.publish("", it.queue, b"order")
-    orders.channel.expect("basic.ack")
-    close = newest.client.expect("connection.close")
-    assert close.reply_code == 320 and "raise limits.sessions" in close.reply_text
-    wait_until(lambda: drops(it) == 1, what="the count of its publish")
-    it.broker_returns()
-    assert sorted(consumed(it, it.plain, 65)) == sorted(rows[:-1])
-    for each in kept:
-        each.client.expect("connection.unblocked")
-        each.client.close()
 
 
 def test_the_share_is_still_full_after_a_restart(small):

@@ -1,0 +1,71 @@
+"""Clients whose guests wait for room in the spool, and the limits of connections (docs/spool.md)."""
+
+from support.backlog import wait_for
+from support.guests import consumed, drops, flood
+from support.publishing import KIB, pattern
+from support.rabbitmq import wait_until
+from support.spool import during_outage
+
+
+def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
+    requests = [flood(it, [pattern(300 * KIB)] * 2) for _ in range(3)]
+    for each in requests:
+        each.client.send(0, "connection.close", reply_code=200)
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
+
+
+def test_an_alarm_at_the_brokers_return_locks_no_client_out_and_closes_none(spooling, own_rabbit):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
+    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
+    requests = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
+    own_rabbit.block()
+    it.broker_returns()
+    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) >= 64, what="64 in the alarm")
+    it.publisher().client.close()
+    own_rabbit.unblock()
+    assert sorted(consumed(it, it.plain, 66)) == sorted(rows)
+    for each in requests:
+        each.client.close()
+    assert "raise limits.sessions" not in it.daemon.log
+
+
+def test_clients_that_first_wait_after_the_brokers_return_lock_no_other_out(spooling, own_rabbit):
+    it = during_outage(spooling({"limits": {"sessions": 3}}, store=None))
+    jobs, rows = [it.publisher(confirm=False) for _ in range(2)], [pattern(50 * KIB)] * 120
+    for job in jobs:
+        job.channel.publish("", it.plain, rows[0])
+    wait_for(it.daemon, waiting=2)
+    own_rabbit.block()
+    it.broker_returns()
+    for job in jobs:
+        for row in rows[1:]:
+            job.channel.publish("", it.plain, row)
+    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 2,
+               what="both jobs' wait")
+    others = [it.publisher() for _ in range(2)]
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 240) == rows * 2
+    for each in jobs + others:
+        each.client.close()
+
+
+def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 2}}, store=None))
+    rows = [b"%d" % number + pattern(300 * KIB) for number in range(66)]
+    *kept, newest = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
+    wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 65,
+               what="65 blocked clients")
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
+    close = newest.client.expect("connection.close")
+    assert close.reply_code == 320 and "raise limits.sessions" in close.reply_text
+    wait_until(lambda: drops(it) == 1, what="the count of its publish")
+    it.broker_returns()
+    assert sorted(consumed(it, it.plain, 65)) == sorted(rows[:-1])
+    for each in kept:
+        each.client.expect("connection.unblocked")
+        each.client.close()
