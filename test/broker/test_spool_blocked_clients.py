@@ -1,10 +1,12 @@
 """Clients whose guests wait for room in the spool, and the limits of connections (docs/spool.md)."""
 
+import pytest
+
 from support.backlog import wait_for
 from support.guests import consumed, drops, flood
 from support.publishing import KIB, pattern
 from support.rabbitmq import wait_until
-from support.spool import during_outage
+from support.spool import allow_one_connection, during_outage
 
 
 def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
@@ -69,3 +71,31 @@ def test_the_newest_of_too_many_blocked_clients_is_closed(spooling):
     for each in kept:
         each.client.expect("connection.unblocked")
         each.client.close()
+
+
+@pytest.mark.parametrize("clients, gives_up", [(1, False), (12, False), (12, True)])
+def test_blocked_clients_leave_the_brokers_last_connection_to_the_forwarder(spooling, rabbit, name, clients, gives_up):
+    user = name("user")
+    rabbit.add_user(user, "secret")
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "broker": {"username": user, "password": "secret"}},
+                                store=None))
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, b"order")
+    orders.channel.expect("basic.ack")
+    orders.client.close()
+    sent = [[b"%02d" % job + pattern(size) for size in (400 * KIB // clients, 200 * KIB)] for job in range(clients)]
+    jobs = [it.publisher(confirm=False) for _ in sent]
+    for job, (fitting, _) in zip(jobs, sent):
+        job.channel.publish("", it.plain, fitting)
+    wait_for(it.daemon, waiting=clients + 1)
+    for job, (_, waiting) in zip(jobs, sent):
+        job.channel.publish("", it.plain, waiting)
+        job.client.expect("connection.blocked")
+        if gives_up:
+            job.client.abort()
+    allow_one_connection(rabbit, user)
+    it.broker_returns(wait=False)
+    assert sorted(consumed(it, it.plain, 2 * clients), key=lambda body: body[:2]) == sum(sent, [])
+    assert (it.take(1)[0].body, drops(it)) == (b"order", 0)
+    for job in jobs:
+        job.client.abort()

@@ -9,12 +9,7 @@ import pytest
 from support import amqp
 from support.backlog import bodies, listed, numbered, state, wait_for
 from support.rabbitmq import TIME_FACTOR, wait_until
-from support.spool import during_outage
-
-
-def allow_one_connection(rabbit, user):
-    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-connections">> => 1}}, '
-                '<<"test">>).')
+from support.spool import allow_one_connection, during_outage
 
 
 @pytest.mark.parametrize("when, holder", [("always", "routes"), ("outage", "guests")])

@@ -58,3 +58,8 @@ def during_outage(it):
     it.publisher().client.close()
     it.broker_leaves()
     return it
+
+
+def allow_one_connection(rabbit, user):
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-connections">> => 1}}, '
+                '<<"test">>).')
