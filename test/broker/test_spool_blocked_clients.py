@@ -1,8 +1,11 @@
 """Clients whose guests wait for room in the spool, and the limits of connections (docs/spool.md)."""
 
+import time
+
 import pytest
 
 from support.backlog import wait_for
+from support.bellhop import short_waits
 from support.guests import consumed, drops, flood
 from support.publishing import KIB, pattern
 from support.rabbitmq import wait_until
@@ -99,3 +102,23 @@ def test_blocked_clients_leave_the_brokers_last_connection_to_the_forwarder(spoo
     assert (it.take(1)[0].body, drops(it)) == (b"order", 0)
     for job in jobs:
         job.client.abort()
+
+
+def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3},
+                                 "claim_check": {"threshold": "350KiB", "inline_fallback": 0}},
+                                env=short_waits(linger=50, store_outage=600_000)))
+    row, report = pattern(300 * KIB), pattern(400 * KIB)
+    flood(it, [row] * 2).client.abort()
+    away = it.daemon.store_path.rename(it.daemon.store_path.with_name("away"))
+    job = it.publisher(confirm=False)
+    job.channel.publish("", it.queue, report)
+    job.client.abort()
+    for _ in range(70):
+        flood(it, [row]).client.abort()
+        time.sleep(0.1)  # so that each counts as gone before the next one comes
+    it.daemon.wait_log("raise limits.sessions")
+    away.rename(it.daemon.store_path)
+    it.broker_returns(wait=False)
+    wait_until(lambda: it.direct.count(it.queue) == 1, what="the job's claim")
+    assert it.publisher().channel.get_wait(it.queue).body == report

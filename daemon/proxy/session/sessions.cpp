@@ -102,16 +102,19 @@ bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
 // Those that are stopped log and count what they drop.
 void Sessions::limit_orphans(size_t count_max) {
   if (sessions_.size() <= count_max) return;
-  std::vector<uint64_t> ids, blocked;  // who stands in front may stay
+  std::vector<uint64_t> ids, abandoned, blocked;  // who stands in front may stay
   for (const auto& [id, session] : sessions_) {
+    const bool has_guest = session->guest_wait() == GuestWait::in_outage;
     if (session->is_orphaned()) {
-      ids.push_back(id);
-    } else if (session->is_counted() && session->guest_wait() == GuestWait::in_outage) {
+      (has_guest ? abandoned : ids).push_back(id);
+    } else if (session->is_counted() && has_guest) {
       blocked.push_back(id);
     }
   }
   std::ranges::sort(ids, std::greater());
+  std::ranges::sort(abandoned);
   std::ranges::sort(blocked);
+  ids.insert(ids.end(), abandoned.begin(), abandoned.end());
   ids.insert(ids.end(), blocked.begin(), blocked.end());
   for (size_t at = count_max; at < ids.size(); ++at)
     sessions_[ids[at]]->stop(
