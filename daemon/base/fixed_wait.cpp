@@ -8,12 +8,12 @@
 namespace bellhop {
 
 Result<TestWaits> parse_test_waits(std::string_view text) {
-  static constexpr std::array<std::string_view, 29> names{
-      "batch",        "broker_outage", "broker_watch", "close",       "collector",      "depths",
-      "forbidden",    "housekeeping",  "kept_result",  "late_hold",   "late_hop",       "late_record",
-      "linger",       "login_pause",   "long_wait",    "paused_link", "queue_in_use",   "refusing",
-      "session_tick", "silent_broker", "silent_store", "sparing",     "spool_progress", "stalled_spool",
-      "stalled_step", "store_outage",  "stray",        "unclaimed",   "wrong_store"};
+  static constexpr std::array<std::string_view, 30> names{
+      "batch",         "broker_outage", "broker_watch",  "close",        "collector",    "depths",
+      "forbidden",     "housekeeping",  "kept_result",   "late_hold",    "late_hop",     "late_record",
+      "linger",        "login_pause",   "long_wait",     "paused_link",  "queue_in_use", "refusing",
+      "released",      "session_tick",  "silent_broker", "silent_store", "sparing",      "spool_progress",
+      "stalled_spool", "stalled_step",  "store_outage",  "stray",        "unclaimed",    "wrong_store"};
   TestWaits waits;
   while (!text.empty()) {
     const std::string_view item = take_part(text, ',');

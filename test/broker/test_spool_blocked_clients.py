@@ -4,6 +4,7 @@ import time
 
 import pytest
 
+from support import amqp
 from support.backlog import wait_for
 from support.bellhop import short_waits
 from support.guests import consumed, drops, flood
@@ -122,3 +123,40 @@ def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling):
     it.broker_returns(wait=False)
     wait_until(lambda: it.direct.count(it.queue) == 1, what="the job's claim")
     assert it.publisher().channel.get_wait(it.queue).body == report
+
+
+def release_clients(spooling, released_ms):
+    """Five clients stay connected after their wait, although only three are allowed."""
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None,
+                                env=short_waits(released=released_ms)))
+    rows = [pattern(300 * KIB)] * 6
+    released = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
+    it.broker_returns()
+    assert consumed(it, it.plain, 6) == rows
+    return it, released
+
+
+def is_admitted(it):
+    try:
+        it.publisher().client.close()
+    except amqp.Closed as refusal:
+        assert "limits.sessions" in str(refusal)
+        return False
+    return True
+
+
+def test_released_clients_have_time_to_close_before_they_count(spooling):
+    it, released = release_clients(spooling, 600_000)
+    assert is_admitted(it)
+    for each in released:
+        each.client.close()
+
+
+def test_released_clients_that_stay_count_again(spooling):
+    it, released = release_clients(spooling, 500)
+    wait_until(lambda: not is_admitted(it), what="a refusal")
+    for each in released[2:]:
+        each.client.close()
+    assert is_admitted(it)
+    for each in released[:2]:
+        each.client.close()
