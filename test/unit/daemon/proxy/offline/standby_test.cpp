@@ -21,7 +21,7 @@ class ScriptedLane : public SpoolLane {
  public:
   std::string bodies;  // of all appends, in their order
   std::string last_expiration;
-  bool has_backlog = false, has_short_backlog = false, has_line = false;
+  bool has_backlog = false, has_short_backlog = false, has_line = false, is_locked_out = false;
   size_t forwarder_calls = 0;
   uint64_t bytes = 0;
 
@@ -33,6 +33,7 @@ class ScriptedLane : public SpoolLane {
   bool holds(const SpooledPublish&, bool) const override { return has_backlog || has_line; }
   bool is_nearly_through() const override { return has_short_backlog; }
   uint64_t waiting_bytes() const override { return bytes; }
+  bool lacks_connection() const override { return is_locked_out; }
   void declare_soon() override { ++forwarder_calls; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor>,
               std::function<void(AppendResult)> done) override {
@@ -711,6 +712,26 @@ TEST_CASE("standby: a connection may add another 4 MiB once only lines wait in t
   rig.wait_ms(100);
   const size_t added_bytes = fill();
   CHECK((added_bytes > 3 << 20 && added_bytes < 4 << 20));
+}
+
+TEST_CASE("standby: a connection does not wait for a forwarder at a connection limit until room runs out") {
+  StandbyRig rig(without_broker, without_confirms);
+  ScriptedLane& lane = rig.spool->guests;
+  rig.send("a");
+  lane.bytes = 1;
+  lane.is_locked_out = true;
+  rig.gain_broker();
+  for (int left = 2000; left > 0; --left) {
+    lane.flush();
+    rig.send(std::string(4000, 'b'));
+  }
+  CHECK(lane.bodies.size() == 1 + 2000 * 4000);
+  CHECK(!rig.standby->awaits_locked_out_forwarder());
+  rig.spool->guest_room_bytes = 0;
+  rig.send("c");
+  CHECK(rig.standby->awaits_locked_out_forwarder());
+  lane.is_locked_out = false;
+  CHECK((rig.standby->has_waiting_guest() && !rig.standby->awaits_locked_out_forwarder()));
 }
 
 TEST_CASE("standby: blocked guests leave half of the memory for large bodies to the spooling routes") {
