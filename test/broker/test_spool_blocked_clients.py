@@ -105,8 +105,9 @@ def test_blocked_clients_leave_the_brokers_last_connection_to_the_forwarder(spoo
         job.client.abort()
 
 
-def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3},
+@pytest.mark.parametrize("alarm", [False, True])
+def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling, own_rabbit, alarm):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 64},
                                  "claim_check": {"threshold": "350KiB", "inline_fallback": 0}},
                                 env=short_waits(linger=50, store_outage=600_000)))
     row, report = pattern(300 * KIB), pattern(400 * KIB)
@@ -119,6 +120,16 @@ def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling):
         flood(it, [row]).client.abort()
         time.sleep(0.1)  # so that each counts as gone before the next one comes
     it.daemon.wait_log("raise limits.sessions")
+    if alarm:
+        own_rabbit.block()
+        it.broker_returns()
+        for _ in range(30):  # further orphans, and each new client makes bellhop apply the limit
+            late = it.publisher(confirm=False)
+            late.channel.publish("", it.plain, b"late")
+            late.client.send(0, "connection.close", reply_code=200)
+            late.client.abort()
+            time.sleep(0.1)
+        own_rabbit.unblock()
     away.rename(it.daemon.store_path)
     it.broker_returns(wait=False)
     wait_until(lambda: it.direct.count(it.queue) == 1, what="the job's claim")

@@ -104,10 +104,10 @@ void Sessions::limit_orphans(size_t count_max) {
   if (sessions_.size() <= count_max) return;
   std::vector<uint64_t> ids, abandoned, blocked;  // who stands in front may stay
   for (const auto& [id, session] : sessions_) {
-    const bool has_guest = session->guest_wait() == GuestWait::in_outage;
+    const GuestWait wait = session->guest_wait();
     if (session->is_orphaned()) {
-      (has_guest ? abandoned : ids).push_back(id);
-    } else if (session->is_counted() && has_guest) {
+      (wait != GuestWait::none ? abandoned : ids).push_back(id);
+    } else if (session->is_counted() && wait == GuestWait::in_outage) {
       blocked.push_back(id);
     }
   }
