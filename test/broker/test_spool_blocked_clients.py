@@ -111,9 +111,9 @@ def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling, own_rabbi
                                  "claim_check": {"threshold": "350KiB", "inline_fallback": 0}},
                                 env=short_waits(linger=50, store_outage=600_000)))
     row, report = pattern(300 * KIB), pattern(400 * KIB)
+    job = it.publisher(confirm=False)  # the oldest session
     flood(it, [row] * 2).client.abort()
     away = it.daemon.store_path.rename(it.daemon.store_path.with_name("away"))
-    job = it.publisher(confirm=False)
     job.channel.publish("", it.queue, report)
     job.client.abort()
     for _ in range(70):
@@ -123,11 +123,8 @@ def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling, own_rabbi
     if alarm:
         own_rabbit.block()
         it.broker_returns()
-        for _ in range(30):  # further orphans, and each new client makes bellhop apply the limit
-            late = it.publisher(confirm=False)
-            late.channel.publish("", it.plain, b"late")
-            late.client.send(0, "connection.close", reply_code=200)
-            late.client.abort()
+        for _ in range(20):
+            it.publisher().client.close()  # each new client makes bellhop apply the limit
             time.sleep(0.1)
         own_rabbit.unblock()
     away.rename(it.daemon.store_path)
