@@ -1,6 +1,7 @@
 """`bellhop work` as a consumer at the broker, `Prefer: consumer` behind it, and --rate."""
 
 import contextlib
+import re
 import subprocess
 import threading
 import time
@@ -17,7 +18,6 @@ from support.web_service import Posting, WebService, answer
 
 PREFER = {"Prefer": "consumer"}
 QUORUM = {"x-queue-type": "quorum"}
-CANCEL_OK_BYTES = 13 + len("bellhop-http")
 
 
 def consumers(door, queue):
@@ -144,15 +144,22 @@ def test_an_auto_delete_queue_is_polled_and_survives(door, rabbit, name, configu
     assert door.direct.count(queue) == 0  # it fails if the queue has gone
 
 
+def consuming_channels(rabbit, queue):
+    """The broker's processes of the channels that consume that queue."""
+    found = rabbit.eval(f'{{ok, Q}} = rabbit_amqqueue:lookup(rabbit_misc:r(<<"/">>, queue, <<"{queue}">>)), '
+                        '[element(1, C) || C <- rabbit_amqqueue:consumers(Q)].')
+    return set(re.findall(r"\.\d+\.\d+>", found))
+
+
 def test_a_reload_moves_idle_consumers_to_the_new_broker_connection(door, rabbit):
     with Proxy(rabbit.address) as old, Proxy(rabbit.address) as new:
         door = door({"broker": {"url": old.url}})
         with working(door, door.queue, "--concurrency", "2") as worker:
             wait_consumers(door, door.queue, 2)
-            heard = {pair: pair.carried["down"] for pair in old.pairs}
+            earlier = consuming_channels(rabbit, door.queue)
+            assert len(earlier) == 2
             door.daemon.reconfigure(broker={"url": new.url, "username": "guest", "password": "guest"})
-            wait_until(lambda: any(pair.carried["down"] >= heard[pair] + 2 * CANCEL_OK_BYTES for pair in heard),
-                       what="the broker's answers to both cancels")
+            wait_until(lambda: not earlier & consuming_channels(rabbit, door.queue), what="both cancels")
             wait_until(lambda: new.accepted >= 1 and http.waiting(door) == 2, what="new connections")
             wait_consumers(door, door.queue, 2)
             before = new.carried("down")
