@@ -1,5 +1,6 @@
 """Clients whose guests wait for room in the spool, and the limits of connections (docs/spool.md)."""
 
+import contextlib
 import time
 
 import pytest
@@ -131,6 +132,44 @@ def test_clients_that_give_up_cost_a_finished_job_no_publish(spooling, own_rabbi
     it.broker_returns(wait=False)
     wait_until(lambda: it.direct.count(it.queue) == 1, what="the job's claim")
     assert it.publisher().channel.get_wait(it.queue).body == report
+
+
+def leave_a_publish_behind(it, queue):
+    def connect():
+        with contextlib.suppress(amqp.Closed):  # in an alarm, an earlier client's place is not free at once
+            return it.publisher(confirm=False)
+    request = wait_until(connect, what="a free place")
+    request.channel.publish("", queue, b"request")
+    request.client.abort()
+
+
+@pytest.mark.parametrize("max_bytes, is_mixed", [("12MiB", False), ("256MiB", True)])
+def test_other_orphans_cost_an_import_that_ends_in_an_alarm_nothing(spooling, own_rabbit, name, max_bytes, is_mixed):
+    it = spooling({"spool": {"max_bytes": max_bytes}, "limits": {"sessions": 64}}, store=None,
+                  env=short_waits(close=500))
+    requests, rows = name("requests"), [b"%03d" % number + pattern(50 * KIB) for number in range(160)]
+    it.direct.declare(requests, durable=True)
+    job = during_outage(it).publisher(confirm=False)
+    for row in rows[:10]:
+        job.channel.publish("", it.plain, row)
+    wait_for(it.daemon, waiting=10)
+    own_rabbit.block()
+    it.broker_returns()
+    if is_mixed:
+        notices = job.client.channel()
+        notices.call("confirm.select")
+        notices.publish("", it.queue, b"notice")
+    for row in rows[10:]:
+        job.channel.publish("", it.plain, row)
+    job.client.abort()
+    for _ in range(140):  # more than both limits together
+        leave_a_publish_behind(it, requests)
+    wait_until(lambda: len(it.admin.status()["sessions"]) < 140, what="the oldest orphans' end")
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 160) == rows
+    wait_until(lambda: not it.admin.status()["sessions"], what="the orphans' end")
+    wait_for(it.daemon, waiting=0)
+    assert (it.direct.count(it.plain), it.direct.count(it.queue)) == (0, int(is_mixed))
 
 
 def release_clients(spooling, released_ms):

@@ -105,8 +105,9 @@ void Sessions::limit_orphans(size_t count_max) {
   std::vector<uint64_t> ids, abandoned, blocked;  // who stands in front may stay
   for (const auto& [id, session] : sessions_) {
     const GuestWait wait = session->guest_wait();
+    if (wait == GuestWait::after_outage) continue;
     if (session->is_orphaned()) {
-      (wait != GuestWait::none ? abandoned : ids).push_back(id);
+      (wait == GuestWait::in_outage ? abandoned : ids).push_back(id);
     } else if (session->is_counted() && wait == GuestWait::in_outage) {
       blocked.push_back(id);
     }

@@ -11,7 +11,8 @@
 // a service that connects for each message would lock out all others. Beyond the limit these sessions are
 // closed first, beginning with the newest, because the older ones have had time to write more. Among them,
 // those whose client is still there go before the orphans, because that client learns of its loss. When the
-// broker is back, as in an alarm, only the orphans among them count towards that limit, and can be closed.
+// broker is back, as in an alarm, such sessions count towards neither limit, with or without their clients.
+// Their number cannot grow then, because only a session that has been without a broker has guests.
 //
 // If a consumer disconnects while an alarm blocks its connection, its broker connection is closed after 10 s.
 // The broker does not read a blocked connection, so only that close lets it requeue the deliveries.
