@@ -1,5 +1,6 @@
 """Clients whose guests wait for room in the spool, and the limits of connections (docs/spool.md)."""
 
+import concurrent.futures
 import contextlib
 import time
 
@@ -170,6 +171,25 @@ def test_other_orphans_cost_an_import_that_ends_in_an_alarm_nothing(spooling, ow
     wait_until(lambda: not it.admin.status()["sessions"], what="the orphans' end")
     wait_for(it.daemon, waiting=0)
     assert (it.direct.count(it.plain), it.direct.count(it.queue)) == (0, int(is_mixed))
+
+
+def test_a_broker_that_greets_late_in_an_alarm_cannot_pile_up_sessions(spooling, own_rabbit):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 64}}, store=None))
+    row = pattern(300 * KIB)
+    flood(it, [row] * 2).client.abort()
+    own_rabbit.block()
+    it.broker_returns()
+    for wave in range(1, 4):
+        it.proxy.stall_new()
+        with concurrent.futures.ThreadPoolExecutor(45) as threads:
+            list(threads.map(lambda _: flood(it, [row]).client.abort(), range(45)))
+        it.proxy.resume()
+        wait_until(lambda: sum(each["at_broker"] for each in it.admin.status()["sessions"]) == 1 + 45 * wave,
+                   what="every session's return to the broker")
+    it.publisher().client.close()
+    wait_until(lambda: len(it.admin.status()["sessions"]) == 128, what="twice the limit")
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 129) == [row] * 129
 
 
 def release_clients(spooling, released_ms):

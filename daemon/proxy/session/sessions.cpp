@@ -99,14 +99,14 @@ bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
   return served - leaving >= limit || served >= limit + std::max(limit, leaving_max);
 }
 
-// Those that are stopped log and count what they drop.
 void Sessions::limit_orphans(size_t count_max) {
   if (sessions_.size() <= count_max) return;
-  std::vector<uint64_t> ids, abandoned, blocked;  // who stands in front may stay
+  std::vector<uint64_t> ids, abandoned, blocked, after_outage;
   for (const auto& [id, session] : sessions_) {
     const GuestWait wait = session->guest_wait();
-    if (wait == GuestWait::after_outage) continue;
-    if (session->is_orphaned()) {
+    if (wait == GuestWait::after_outage) {
+      if (session->is_counted() || session->is_orphaned()) after_outage.push_back(id);
+    } else if (session->is_orphaned()) {
       (wait == GuestWait::in_outage ? abandoned : ids).push_back(id);
     } else if (session->is_counted() && wait == GuestWait::in_outage) {
       blocked.push_back(id);
@@ -115,11 +115,18 @@ void Sessions::limit_orphans(size_t count_max) {
   std::ranges::sort(ids, std::greater());
   std::ranges::sort(abandoned);
   std::ranges::sort(blocked);
+  std::ranges::sort(after_outage);
   ids.insert(ids.end(), abandoned.begin(), abandoned.end());
   ids.insert(ids.end(), blocked.begin(), blocked.end());
-  for (size_t at = count_max; at < ids.size(); ++at)
+  keep_first(ids, count_max);
+  keep_first(after_outage, 2 * count_max);
+}
+
+// Those that are stopped log and count what they drop.
+void Sessions::keep_first(const std::vector<uint64_t>& ids, size_t count) {
+  for (size_t at = count; at < ids.size(); ++at)
     sessions_[ids[at]]->stop(
-        "more than " + std::to_string(count_max) +
+        "more than " + std::to_string(count) +
             " clients have left publishes behind or wait for the spool: raise limits.sessions",
         orphans_stop_ms);
 }

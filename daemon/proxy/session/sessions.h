@@ -12,7 +12,8 @@
 // closed first, beginning with the newest, because the older ones have had time to write more. Among them,
 // those whose client is still there go before the orphans, because that client learns of its loss. When the
 // broker is back, as in an alarm, such sessions count towards neither limit, with or without their clients.
-// Their number cannot grow then, because only a session that has been without a broker has guests.
+// One outage leaves at most as many of them as both limits allow together. But each further one, or a broker
+// that greets late, adds more, so the newest beyond twice the separate limit are closed.
 //
 // If a consumer disconnects while an alarm blocks its connection, its broker connection is closed after 10 s.
 // The broker does not read a blocked connection, so only that close lets it requeue the deliveries.
@@ -70,6 +71,7 @@ class Sessions {
   Result<std::shared_ptr<LoopThread>> find_loop(uint64_t previous_id);
   bool is_full(size_t served, size_t limit, bool tcp) const;
   void limit_orphans(size_t count_max);
+  void keep_first(const std::vector<uint64_t>& ids, size_t count);
   void ended(uint64_t id);
   void tell_free_places() const;
 
