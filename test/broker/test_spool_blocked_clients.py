@@ -192,6 +192,34 @@ def test_a_broker_that_greets_late_in_an_alarm_cannot_pile_up_sessions(spooling,
     assert consumed(it, it.plain, 129) == [row] * 129
 
 
+def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, name):
+    it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
+    jobs, results = name("jobs"), [b"%d" % number + pattern(300 * KIB) for number in range(3)]
+    it.direct.declare(jobs, durable=True)
+    with amqp.connect(own_rabbit.address) as producer:  # the alarm would block it.direct if that had published
+        channel = producer.channel()
+        for number in range(10):
+            channel.publish("", jobs, b"%d" % number)
+        wait_until(lambda: it.direct.count(jobs) == 10, what="the jobs")
+    worker = during_outage(it).publisher(confirm=False)
+    worker.channel.publish("", it.plain, results[0])
+    wait_for(it.daemon, waiting=1)
+    own_rabbit.block()
+    it.broker_returns()
+    worker.channel.call("basic.consume", queue=jobs)
+    taken = [worker.channel.expect("basic.deliver") for _ in range(10)]
+    for job, result in zip(taken, results[1:]):
+        worker.channel.publish("", it.plain, result)
+        worker.channel.send("basic.ack", delivery_tag=job.delivery_tag)
+    worker.client.abort()
+    wait_until(lambda: it.direct.count(jobs) == 8, what="the unfinished jobs' return during the alarm")
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 3) == results
+    wait_until(lambda: not it.admin.status()["sessions"], what="the orphan's end")
+    assert it.direct.count(jobs) == 8
+    assert sorted(consumed(it, jobs, 8)) == [b"%d" % number for number in range(2, 10)]
+
+
 def release_clients(spooling, released_ms):
     """Five clients stay connected after their wait, although only three are allowed."""
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None,
