@@ -192,6 +192,27 @@ def test_a_broker_that_greets_late_in_an_alarm_cannot_pile_up_sessions(spooling,
     assert consumed(it, it.plain, 129) == [row] * 129
 
 
+def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spooling, own_rabbit):
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}}, store=None))
+    rows = [b"%d" % number + pattern(300 * KIB) for number in range(6)]
+    clients = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
+    own_rabbit.block()
+    it.broker_returns()
+    wait_until(lambda: sum(each["blocked"] for each in it.admin.status()["sessions"]) == 4, what="four in the alarm")
+    during_outage(it)
+    wait_until(lambda: not any(each["at_broker"] for each in it.admin.status()["sessions"]), what="the second outage")
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, pattern(300 * KIB))
+    orders.channel.expect("basic.ack")
+    own_rabbit.unblock()
+    it.broker_returns()
+    arrived = set()
+    wait_until(lambda: arrived.add(it.direct.get_wait(it.plain).body) or arrived == set(rows), what="every row")
+    assert drops(it) == 0
+    for each in clients:
+        each.client.abort()
+
+
 def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, name):
     it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
     jobs, results = name("jobs"), [b"%d" % number + pattern(300 * KIB) for number in range(3)]
