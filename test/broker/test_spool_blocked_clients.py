@@ -213,7 +213,9 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
         each.client.abort()
 
 
-def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, name):
+@pytest.mark.parametrize("closes", [False, pytest.param(True, marks=pytest.mark.xfail(
+    strict=True, raises=AssertionError, reason="a channel's close waits for its guests, and no requeue can pass it"))])
+def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, name, closes):
     it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
     jobs, results = name("jobs"), [b"%d" % number + pattern(300 * KIB) for number in range(3)]
     it.direct.declare(jobs, durable=True)
@@ -232,8 +234,10 @@ def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, na
     for job, result in zip(taken, results[1:]):
         worker.channel.publish("", it.plain, result)
         worker.channel.send("basic.ack", delivery_tag=job.delivery_tag)
+    if closes:
+        worker.channel.send("channel.close", reply_code=200)
     worker.client.abort()
-    wait_until(lambda: it.direct.count(jobs) == 8, what="the unfinished jobs' return during the alarm")
+    wait_until(lambda: it.direct.count(jobs) == 8, timeout=15, what="the unfinished jobs' return during the alarm")
     own_rabbit.unblock()
     assert consumed(it, it.plain, 3) == results
     wait_until(lambda: not it.admin.status()["sessions"], what="the orphan's end")
