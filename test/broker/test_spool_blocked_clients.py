@@ -15,6 +15,13 @@ from support.rabbitmq import wait_until
 from support.spool import allow_one_connection, during_outage
 
 
+@pytest.fixture
+def alarm_ends(own_rabbit):
+    """An expected failure must not leave its alarm to the next test."""
+    yield
+    own_rabbit.unblock()
+
+
 def test_a_service_that_connects_for_each_guest_locks_no_other_out(spooling):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, "limits": {"sessions": 3}}, store=None))
     requests = [flood(it, [pattern(300 * KIB)] * 2) for _ in range(3)]
@@ -194,7 +201,7 @@ def test_a_broker_that_greets_late_in_an_alarm_cannot_pile_up_sessions(spooling,
 
 @pytest.mark.xfail(strict=True, raises=AssertionError,
                    reason="the copies are spooled beyond the half, because to hold them back would lose some")
-def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spooling, own_rabbit):
+def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spooling, own_rabbit, alarm_ends):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}}, store=None))
     rows = [b"%d" % number + pattern(300 * KIB) for number in range(6)]
     clients = [flood(it, rows[:2])] + [flood(it, [row]) for row in rows[2:]]
@@ -216,7 +223,7 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
 
 
 @pytest.mark.xfail(strict=True, raises=AssertionError, reason="an ending session drops the guest that waits for room")
-def test_a_consumers_waiting_guest_survives_a_second_outage(spooling, own_rabbit):
+def test_a_consumers_waiting_guest_survives_a_second_outage(spooling, own_rabbit, alarm_ends):
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}}, store=None))
     worker, row = it.publisher(confirm=False), pattern(300 * KIB)
     worker.channel.publish("", it.plain, row)
@@ -234,7 +241,7 @@ def test_a_consumers_waiting_guest_survives_a_second_outage(spooling, own_rabbit
 
 @pytest.mark.parametrize("closes", [False, pytest.param(True, marks=pytest.mark.xfail(
     strict=True, raises=AssertionError, reason="a channel's close waits for its guests, and no requeue can pass it"))])
-def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, name, closes):
+def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, alarm_ends, name, closes):
     it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
     jobs, results = name("jobs"), [b"%d" % number + pattern(300 * KIB) for number in range(3)]
     it.direct.declare(jobs, durable=True)
