@@ -222,21 +222,48 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
         each.client.abort()
 
 
-@pytest.mark.xfail(strict=True, raises=AssertionError, reason="an ending session drops the guest that waits for room")
-def test_a_consumers_waiting_guest_survives_a_second_outage(spooling, own_rabbit, alarm_ends):
-    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}}, store=None))
-    worker, row = it.publisher(confirm=False), pattern(300 * KIB)
-    worker.channel.publish("", it.plain, row)
+def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None):
+    """Returns the sidecar, and the rows of a client that also consumes. The last two wait for room."""
+    it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, **(config or {})}, store=None))
+    worker, rows = it.publisher(confirm=False), [b"%d" % number + pattern(280 * KIB) for number in range(3)]
+    worker.channel.publish("", it.plain, rows[0])
     wait_for(it.daemon, waiting=1)
     own_rabbit.block()
     it.broker_returns()
     worker.client.channel().call("basic.consume", queue=it.queue)
-    worker.channel.publish("", it.plain, row)
-    wait_until(lambda: it.admin.status()["sessions"][0]["waits_for"]["publish"], what="the second row's wait")
+    for row in rows[1:]:
+        worker.channel.publish("", it.plain, row)
+    worker.client.channel()  # its answer shows that bellhop has read the rows
+    assert it.admin.status()["sessions"][0]["waits_for"]["publish"] == "spool"
+    return it, rows
+
+
+def first_arrivals(it, count):
+    """The forwarder repeats what the blocked broker had not confirmed."""
+    arrived = {}
+    while len(arrived) < count:
+        arrived[it.direct.get_wait(it.plain).body] = None
+    return list(arrived)
+
+
+def test_a_consumers_waiting_guests_survive_a_second_outage(spooling, own_rabbit, alarm_ends):
+    it, rows = block_a_worker_in_an_alarm(spooling, own_rabbit)
     during_outage(it)
     wait_until(lambda: not it.admin.status()["sessions"], what="the session's end")
-    own_rabbit.unblock()
     assert drops(it) == 0
+    own_rabbit.unblock()
+    it.broker_returns()
+    assert first_arrivals(it, 3) == rows
+
+
+def test_waiting_guests_survive_a_stop_in_an_alarm(spooling, own_rabbit, alarm_ends):
+    it, rows = block_a_worker_in_an_alarm(spooling, own_rabbit, {"limits": {"drain_timeout": "6s"}})
+    it.daemon.expect_exit = None
+    it.daemon.sigterm()
+    it.daemon.wait()
+    own_rabbit.unblock()
+    it.daemon.start()
+    assert first_arrivals(it, 3) == rows
 
 
 @pytest.mark.parametrize("closes", [False, pytest.param(True, marks=pytest.mark.xfail(
