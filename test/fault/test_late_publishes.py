@@ -130,6 +130,24 @@ def test_a_burst_that_meets_the_end_arrives_once(outage, rabbit, name, lag, end,
     assert forwarded() == rounds * len(bodies)
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError,
+                   reason="the session of a client that has gone gives up its copies when it sends its own close")
+def test_a_finished_clients_burst_that_meets_the_end_arrives(outage, rabbit, name):
+    it, user, bodies = outage(), name("writer"), BODIES[:4]
+    rabbit.add_user(user, "secret", vhost=it.site.vhost)
+    channel = it.send(it.channel(username=user, password="secret"), bodies)
+    channel.expect_nothing(0.3)
+    it.clients.pop().abort()
+    wait_until(lambda: it.daemon.objects() or it.daemon.debris(), what="an upload")
+    it.proxy.stall("up")
+    it.gate.open()
+    wait_until(lambda: it.proxy.is_holding("up"), what="the burst")
+    rabbit.eval(f'rabbit_networking:close_all_user_connections(<<"{user}">>, "by the test").')
+    it.proxy.resume()
+    it.wait_for_no_session()
+    assert it.site.count(it.queue) == len(bodies)
+
+
 def test_the_client_sees_only_its_own_flow_ok_behind_a_burst(outage):
     it = outage()
     channel = it.send(it.channel())

@@ -9,7 +9,7 @@
 // There is no copy, so that a discarded burst is lost, if the burst has fewer than three publishes or has
 // waited less than 50 ms, if the sidecar has a spool, or if other bursts' copies already take 4 MiB. Nor is
 // there one if the channel is closing or has an unsettled delivery, or if the client is not reading its
-// socket.
+// socket. The copies end when bellhop sends its own close, which for a client that has gone is at once.
 //
 // One thread (the session's).
 #pragma once
