@@ -45,21 +45,44 @@ def health_answer(ask):
     return wait_until(answered, what="an answer to bellhop health")
 
 
-def repeated_after_stall(seconds):
+@contextlib.contextmanager
+def _watched(name, seconds, ask, stalls):
+    """Adds to `stalls` if two answers of `ask` were that far apart."""
+    times = [time.monotonic()]
+
+    def note_answer():
+        ask()
+        times.append(time.monotonic())
+    try:
+        with _regularly(note_answer, 0.1):
+            yield
+    finally:
+        longest = max(b - a for a, b in itertools.pairwise([*times, time.monotonic()]))
+        if longest >= seconds:
+            stalls.append(f"{name} stood still for {longest:.1f} s")
+
+
+def repeated_after_stall(seconds, broker_s=None):
     """Repeats a failed test only if this process was seen to stand still for that long, so that bellhop was right to
-    give up on it. Any other failure counts at once."""
+    give up on it. With `broker_s`, the same holds for the broker of the fixture `site`. Any other failure counts at
+    once."""
     def decorate(test):
         @functools.wraps(test)
         def run(**fixtures):
+            probes = [("the test", seconds, lambda: None)]
+            if broker_s:
+                channel = fixtures["site"].channel(fixtures["site"].node.address)
+                probes.append(("the broker", broker_s, lambda: channel.call("basic.qos")))
             for attempt in range(1, TRIES_MAX + 1):
-                times = [time.monotonic()]
+                stalls = []
                 try:
-                    with _regularly(lambda: times.append(time.monotonic()), 0.1):
+                    with contextlib.ExitStack() as stack:
+                        for probe in probes:
+                            stack.enter_context(_watched(*probe, stalls))
                         return test(**fixtures)
                 except (AssertionError, AmqpError, OSError):
-                    longest = max(b - a for a, b in itertools.pairwise([*times, time.monotonic()]))
-                    if longest < seconds or attempt == TRIES_MAX:
+                    if not stalls or attempt == TRIES_MAX:
                         raise
-                    print(f"the test stood still for {longest:.1f} s and is repeated")
+                    print(f"{stalls[0]}, so the test is repeated")
         return run
     return decorate
