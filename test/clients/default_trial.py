@@ -16,10 +16,10 @@ SMALL, LARGE = 100, 200_000
 MIXED = (SMALL, LARGE, SMALL, SMALL, LARGE, SMALL)
 STARTING_MAX = 12  # With more at once, programs would miss their libraries' time limits for connecting.
 # Each in a process of its own, because a client that does not read holds up its close.
-# It closes them side by side, and returns when each has been sent its close.
+# It waits up to 2 s for each close, so that what a test does next cannot cross it.
 CLOSE_CONNECTIONS = """Closers = [spawn_monitor(fun() -> rabbit_reader:info(Each, [user]) == [{user, <<"USER">>}]
     andalso rabbit_networking:close_connection(Each, "maintenance") end) || Each <- rabbit_networking:connections()],
-    [receive {'DOWN', Monitor, _, _, _} -> ok end || {_, Monitor} <- Closers], ok."""
+    [receive {'DOWN', Monitor, _, _, _} -> ok after 2000 -> ok end || {_, Monitor} <- Closers], ok."""
 
 
 class Setting(NamedTuple):

@@ -83,7 +83,7 @@ def test_a_drain_awaits_the_results_of_a_backlog_in_its_memory(site, bellhop, do
     site.wait_count(results, 150)
 
 
-@repeated_after_stall(0.2, broker_s=0.5)
+@repeated_after_stall(0.2, broker_s=0.6)
 def test_a_steady_publisher_beside_it_does_not_outlast_the_drain(site, bellhop):
     daemon = start(bellhop, limits={"drain_timeout": "6s"})
     daemon.expect_exit = None  # asserted below, for the try that counts
@@ -101,7 +101,7 @@ def test_a_steady_publisher_beside_it_does_not_outlast_the_drain(site, bellhop):
 
 
 @pytest.mark.parametrize("door, count, size", [("socket", 1000, 1000), ("tcp", 200, 50_000), ("socket", 20, 2_000_000)])
-@repeated_after_stall(0.2, broker_s=0.5)
+@repeated_after_stall(0.2, broker_s=0.6)
 def test_what_it_cannot_read_in_time_is_parked(site, bellhop, door, count, size):
     daemon = start(bellhop, limits={"drain_timeout": "8s"})
     daemon.expect_exit = None  # asserted below, for the try that counts
