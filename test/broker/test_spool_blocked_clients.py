@@ -222,10 +222,10 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
         each.client.abort()
 
 
-def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None):
-    """Returns the sidecar, and the rows of a client that also consumes. The last two wait for room."""
+def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None, count=3):
+    """Returns the sidecar, and the rows of a client that also consumes. All but the first wait for room."""
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, **(config or {})}, store=None))
-    worker, rows = it.publisher(confirm=False), [b"%d" % number + pattern(280 * KIB) for number in range(3)]
+    worker, rows = it.publisher(confirm=False), [b"%d" % number + pattern(280 * KIB) for number in range(count)]
     worker.channel.publish("", it.plain, rows[0])
     wait_for(it.daemon, waiting=1)
     own_rabbit.block()
@@ -234,7 +234,7 @@ def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None):
     for row in rows[1:]:
         worker.channel.publish("", it.plain, row)
     worker.client.channel()  # its answer shows that bellhop has read the rows
-    assert it.admin.status()["sessions"][0]["waits_for"]["publish"] == "spool"
+    wait_until(lambda: it.admin.status()["sessions"][0]["waits_for"]["publish"] == "spool", what="the rows' wait")
     return it, rows
 
 
@@ -254,6 +254,19 @@ def test_a_consumers_waiting_guests_survive_a_second_outage(spooling, own_rabbit
     own_rabbit.unblock()
     it.broker_returns()
     assert first_arrivals(it, 3) == rows
+
+
+def test_an_ending_sessions_guests_leave_the_last_tenth_to_the_routes(spooling, own_rabbit, alarm_ends):
+    it, rows = block_a_worker_in_an_alarm(spooling, own_rabbit, {"spool": {"max_bytes": "1150KiB"}}, count=4)
+    during_outage(it)
+    wait_until(lambda: not it.admin.status()["sessions"], what="the session's end")
+    assert drops(it) == 1
+    orders = it.publisher()
+    orders.channel.publish("", it.queue, pattern(100 * KIB))
+    orders.channel.expect("basic.ack")
+    own_rabbit.unblock()
+    it.broker_returns()
+    assert first_arrivals(it, 3) == rows[:3]
 
 
 def test_waiting_guests_survive_a_stop_in_an_alarm(spooling, own_rabbit, alarm_ends):
