@@ -48,15 +48,15 @@ def test_an_alarm_at_the_brokers_return_locks_no_client_out_and_closes_none(spoo
 
 
 def test_clients_that_first_wait_after_the_brokers_return_lock_no_other_out(spooling, own_rabbit):
-    it = during_outage(spooling({"limits": {"sessions": 3}}, store=None))
+    it = during_outage(spooling({"spool": {"max_bytes": "16MiB"}, "limits": {"sessions": 3}}, store=None))
     jobs, rows = [it.publisher(confirm=False) for _ in range(2)], [pattern(50 * KIB)] * 120
     for job in jobs:
         job.channel.publish("", it.plain, rows[0])
     wait_for(it.daemon, waiting=2)
     own_rabbit.block()
     it.broker_returns()
-    for job in jobs:
-        for row in rows[1:]:
+    for row in rows[1:]:
+        for job in jobs:
             job.channel.publish("", it.plain, row)
     wait_until(lambda: [each["waits_for"]["publish"] for each in it.admin.status()["sessions"]] == ["spool"] * 2,
                what="both jobs' wait")
@@ -151,7 +151,7 @@ def leave_a_publish_behind(it, queue):
     request.client.abort()
 
 
-@pytest.mark.parametrize("max_bytes, is_mixed", [("12MiB", False), ("256MiB", True)])
+@pytest.mark.parametrize("max_bytes, is_mixed", [("12MiB", False), ("12MiB", True), ("256MiB", True)])
 def test_other_orphans_cost_an_import_that_ends_in_an_alarm_nothing(spooling, own_rabbit, name, max_bytes, is_mixed):
     it = spooling({"spool": {"max_bytes": max_bytes}, "limits": {"sessions": 64}}, store=None,
                   env=short_waits(close=500))
@@ -220,6 +220,31 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
     assert drops(it) == 0
     for each in clients:
         each.client.abort()
+
+
+def test_an_alarm_holds_up_no_worker_while_guests_have_room(spooling, own_rabbit, alarm_ends, name):
+    it = spooling(store=None)
+    jobs, results = name("jobs"), [b"%03d" % number + pattern(50 * KIB) for number in range(131)]
+    it.direct.declare(jobs, durable=True)
+    with amqp.connect(own_rabbit.address) as producer:  # the alarm would block it.direct if that had published
+        channel = producer.channel()
+        for _ in results[1:]:
+            channel.publish("", jobs, b"job")
+        wait_until(lambda: it.direct.count(jobs) == 130, what="the jobs")
+    worker = during_outage(it).publisher(confirm=False)
+    worker.channel.publish("", it.plain, results[0])
+    wait_for(it.daemon, waiting=1)
+    own_rabbit.block()
+    it.broker_returns()
+    worker.channel.call("basic.consume", queue=jobs)
+    for job, result in zip([worker.channel.expect("basic.deliver") for _ in results[1:]], results[1:]):
+        worker.channel.publish("", it.plain, result)
+        worker.channel.send("basic.ack", delivery_tag=job.delivery_tag)
+    worker.client.close()
+    wait_for(it.daemon, waiting=131)
+    own_rabbit.unblock()
+    assert consumed(it, it.plain, 131) == results
+    assert (it.direct.count(jobs), drops(it)) == (0, 0)
 
 
 def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None, count=3):
