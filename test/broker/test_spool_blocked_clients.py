@@ -222,21 +222,27 @@ def test_guests_that_a_lost_broker_has_not_confirmed_stay_within_their_half(spoo
         each.client.abort()
 
 
-def test_an_alarm_holds_up_no_worker_while_guests_have_room(spooling, own_rabbit, alarm_ends, name):
-    it = spooling(store=None)
-    jobs, results = name("jobs"), [b"%03d" % number + pattern(50 * KIB) for number in range(131)]
+def start_a_worker_in_an_alarm(it, own_rabbit, jobs, count, guest):
+    """It has left a guest in the spool during the outage, and now consumes that many jobs."""
     it.direct.declare(jobs, durable=True)
     with amqp.connect(own_rabbit.address) as producer:  # the alarm would block it.direct if that had published
         channel = producer.channel()
-        for _ in results[1:]:
-            channel.publish("", jobs, b"job")
-        wait_until(lambda: it.direct.count(jobs) == 130, what="the jobs")
+        for number in range(count):
+            channel.publish("", jobs, b"%d" % number)
+        wait_until(lambda: it.direct.count(jobs) == count, what="the jobs")
     worker = during_outage(it).publisher(confirm=False)
-    worker.channel.publish("", it.plain, results[0])
+    worker.channel.publish("", it.plain, guest)
     wait_for(it.daemon, waiting=1)
     own_rabbit.block()
     it.broker_returns()
     worker.channel.call("basic.consume", queue=jobs)
+    return worker
+
+
+def test_an_alarm_holds_up_no_worker_while_guests_have_room(spooling, own_rabbit, alarm_ends, name):
+    it = spooling(store=None)
+    jobs, results = name("jobs"), [b"%03d" % number + pattern(50 * KIB) for number in range(131)]
+    worker = start_a_worker_in_an_alarm(it, own_rabbit, jobs, 130, results[0])
     for job, result in zip([worker.channel.expect("basic.deliver") for _ in results[1:]], results[1:]):
         worker.channel.publish("", it.plain, result)
         worker.channel.send("basic.ack", delivery_tag=job.delivery_tag)
@@ -309,18 +315,7 @@ def test_waiting_guests_survive_a_stop_in_an_alarm(spooling, own_rabbit, alarm_e
 def test_a_dead_workers_jobs_do_not_wait_for_its_guests(spooling, own_rabbit, alarm_ends, name, closes):
     it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
     jobs, results = name("jobs"), [b"%d" % number + pattern(300 * KIB) for number in range(3)]
-    it.direct.declare(jobs, durable=True)
-    with amqp.connect(own_rabbit.address) as producer:  # the alarm would block it.direct if that had published
-        channel = producer.channel()
-        for number in range(10):
-            channel.publish("", jobs, b"%d" % number)
-        wait_until(lambda: it.direct.count(jobs) == 10, what="the jobs")
-    worker = during_outage(it).publisher(confirm=False)
-    worker.channel.publish("", it.plain, results[0])
-    wait_for(it.daemon, waiting=1)
-    own_rabbit.block()
-    it.broker_returns()
-    worker.channel.call("basic.consume", queue=jobs)
+    worker = start_a_worker_in_an_alarm(it, own_rabbit, jobs, 10, results[0])
     taken = [worker.channel.expect("basic.deliver") for _ in range(10)]
     for job, result in zip(taken, results[1:]):
         worker.channel.publish("", it.plain, result)
