@@ -253,6 +253,30 @@ def test_an_alarm_holds_up_no_worker_while_guests_have_room(spooling, own_rabbit
     assert (it.direct.count(jobs), drops(it)) == (0, 0)
 
 
+def test_a_connection_that_was_quiet_in_an_alarm_may_add_what_the_lane_holds_after_it(spooling, own_rabbit, alarm_ends):
+    it = during_outage(spooling(store=None))
+    rows = [b"%03d" % number + pattern(50 * KIB) for number in range(301)]
+    quiet, busy = it.publisher(confirm=False), it.publisher(confirm=False)
+    quiet.channel.publish("", it.plain, rows[0])
+    wait_for(it.daemon, waiting=1)
+    busy.channel.publish("", it.plain, rows[0])
+    wait_for(it.daemon, waiting=2)
+    own_rabbit.block()
+    it.broker_returns()
+    wait_until(lambda: "alarm" in it.admin.status()["spool"]["vhosts"][0]["obstacle"], what="the forwarder's block")
+    for row in rows[1:151]:
+        busy.channel.publish("", it.plain, row)
+    wait_for(it.daemon, waiting=152)
+    it.proxy.stall("up")  # so that the lane stays in use
+    own_rabbit.unblock()
+    wait_until(lambda: it.admin.status()["spool"]["forwarded"], what="the first guest's confirm")
+    for row in rows[151:]:
+        quiet.channel.publish("", it.plain, row)
+    wait_for(it.daemon, appended=302)
+    it.proxy.resume()
+    assert consumed(it, it.plain, 302) == rows[:1] + rows
+
+
 def block_a_worker_in_an_alarm(spooling, own_rabbit, config=None, count=3):
     """Returns the sidecar, and the rows of a client that also consumes. All but the first wait for room."""
     it = during_outage(spooling({"spool": {"max_bytes": "1MiB"}, **(config or {})}, store=None))
