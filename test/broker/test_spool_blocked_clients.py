@@ -311,6 +311,29 @@ def test_a_consumers_waiting_guests_survive_a_second_outage(spooling, own_rabbit
     assert first_arrivals(it, 3) == rows
 
 
+def test_waiting_guests_survive_the_brokers_close_of_their_channel(spooling, own_rabbit, alarm_ends, name):
+    """A failed binding stands for a consumer timeout, which closes a channel only before RabbitMQ 4.3."""
+    it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
+    jobs, rows = name("jobs"), [b"%d" % number + pattern(280 * KIB) for number in range(3)]
+    worker = start_a_worker_in_an_alarm(it, own_rabbit, jobs, 1, rows[0])
+    job, other = worker.channel.expect("basic.deliver"), worker.client.channel()
+    it.proxy.stall("down")
+    worker.channel.send("queue.bind", queue=jobs, exchange=name("missing"), nowait=True)
+    for row in rows[1:]:
+        worker.channel.publish("", it.plain, row)
+    worker.channel.send("basic.ack", delivery_tag=job.delivery_tag)
+    other.send("basic.consume", queue=it.queue)
+    wait_until(lambda: it.direct.call("queue.declare", queue=it.queue, passive=True).consumer_count == 1,
+               what="bellhop's read of the rows")
+    it.proxy.resume()
+    worker.channel.expect_close(404)
+    wait_until(lambda: it.direct.count(jobs) == 1, what="the job's return")
+    other.publish("", it.plain, b"later")
+    own_rabbit.unblock()
+    assert drops(it) == 0
+    assert consumed(it, it.plain, 4) == rows + [b"later"]
+
+
 def test_an_ending_sessions_guests_leave_the_last_tenth_to_the_routes(spooling, own_rabbit, alarm_ends):
     it, rows = block_a_worker_in_an_alarm(spooling, own_rabbit, {"spool": {"max_bytes": "1150KiB"}}, count=4)
     during_outage(it)
