@@ -311,6 +311,8 @@ def test_a_consumers_waiting_guests_survive_a_second_outage(spooling, own_rabbit
     assert first_arrivals(it, 3) == rows
 
 
+@pytest.mark.xfail(strict=True, raises=AssertionError,
+                   reason="to keep them would repeat a worker's results at each consumer timeout")
 def test_waiting_guests_survive_the_brokers_close_of_their_channel(spooling, own_rabbit, alarm_ends, name):
     """A failed binding stands for a consumer timeout, which closes a channel only before RabbitMQ 4.3."""
     it = spooling({"spool": {"max_bytes": "1MiB"}}, store=None)
