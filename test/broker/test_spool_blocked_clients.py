@@ -162,11 +162,16 @@ def test_other_orphans_cost_an_import_that_ends_in_an_alarm_nothing(spooling, ow
         job.channel.publish("", it.plain, row)
     wait_for(it.daemon, waiting=10)
     own_rabbit.block()
+    if is_mixed:
+        it.proxy.cut_after("up", 4 * KIB)  # the notice goes to the broker only until the forwarder meets the alarm
     it.broker_returns()
     if is_mixed:
         notices = job.client.channel()
         notices.call("confirm.select")
         notices.publish("", it.queue, b"notice")
+        wait_until(lambda: it.admin.status()["sessions"][0]["blocked"] or it.admin.status()["spool"]["appended"] == 11,
+                   what="the notice")
+        it.proxy.cut_after("up", None)
     for row in rows[10:]:
         job.channel.publish("", it.plain, row)
     job.client.abort()
@@ -253,6 +258,29 @@ def test_an_alarm_holds_up_no_worker_while_guests_have_room(spooling, own_rabbit
     assert (it.direct.count(jobs), drops(it)) == (0, 0)
 
 
+def block_the_forwarder(it, own_rabbit):
+    own_rabbit.block()
+    it.broker_returns()
+    wait_until(lambda: "alarm" in it.admin.status()["spool"]["vhosts"][0]["obstacle"], what="the forwarder's block")
+
+
+def test_a_backlog_of_guests_carries_the_spooling_routes_through_an_alarm(spooling, own_rabbit, alarm_ends):
+    it = during_outage(spooling(store=None))
+    it.publisher(confirm=False).channel.publish("", it.plain, b"guest")
+    wait_for(it.daemon, waiting=1)
+    block_the_forwarder(it, own_rabbit)
+    orders, sent = it.publisher(), [b"%d" % number for number in range(20)]
+    for body in sent:
+        orders.channel.publish("", it.queue, body)
+        orders.channel.expect("basic.ack")
+    own_rabbit.unblock()
+    wait_for(it.daemon, waiting=0)
+    orders.channel.publish("", it.queue, b"later")
+    orders.channel.expect("basic.ack")
+    assert [each.body for each in it.take(21)] == sent + [b"later"]
+    wait_for(it.daemon, appended=21, forwarded=21)
+
+
 def test_a_connection_that_was_quiet_in_an_alarm_may_add_what_the_lane_holds_after_it(spooling, own_rabbit, alarm_ends):
     it = during_outage(spooling(store=None))
     rows = [b"%03d" % number + pattern(50 * KIB) for number in range(301)]
@@ -261,9 +289,7 @@ def test_a_connection_that_was_quiet_in_an_alarm_may_add_what_the_lane_holds_aft
     wait_for(it.daemon, waiting=1)
     busy.channel.publish("", it.plain, rows[0])
     wait_for(it.daemon, waiting=2)
-    own_rabbit.block()
-    it.broker_returns()
-    wait_until(lambda: "alarm" in it.admin.status()["spool"]["vhosts"][0]["obstacle"], what="the forwarder's block")
+    block_the_forwarder(it, own_rabbit)
     for row in rows[1:151]:
         busy.channel.publish("", it.plain, row)
     wait_for(it.daemon, waiting=152)
