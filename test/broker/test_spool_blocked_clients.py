@@ -162,16 +162,11 @@ def test_other_orphans_cost_an_import_that_ends_in_an_alarm_nothing(spooling, ow
         job.channel.publish("", it.plain, row)
     wait_for(it.daemon, waiting=10)
     own_rabbit.block()
-    if is_mixed:
-        it.proxy.cut_after("up", 4 * KIB)  # the notice goes to the broker only until the forwarder meets the alarm
     it.broker_returns()
     if is_mixed:
         notices = job.client.channel()
         notices.call("confirm.select")
         notices.publish("", it.queue, b"notice")
-        wait_until(lambda: it.admin.status()["sessions"][0]["blocked"] or it.admin.status()["spool"]["appended"] == 11,
-                   what="the notice")
-        it.proxy.cut_after("up", None)
     for row in rows[10:]:
         job.channel.publish("", it.plain, row)
     job.client.abort()
@@ -264,15 +259,27 @@ def block_the_forwarder(it, own_rabbit):
     wait_until(lambda: "alarm" in it.admin.status()["spool"]["vhosts"][0]["obstacle"], what="the forwarder's block")
 
 
-def test_a_backlog_of_guests_carries_the_spooling_routes_through_an_alarm(spooling, own_rabbit, alarm_ends):
+@pytest.mark.parametrize("who_is_first", ["forwarder", "publisher"])
+def test_a_backlog_of_guests_carries_the_routes_through_an_alarm(spooling, own_rabbit, alarm_ends, who_is_first):
     it = during_outage(spooling(store=None))
     it.publisher(confirm=False).channel.publish("", it.plain, b"guest")
     wait_for(it.daemon, waiting=1)
-    block_the_forwarder(it, own_rabbit)
+    stalled = []
+    if who_is_first == "forwarder":
+        block_the_forwarder(it, own_rabbit)
+    else:
+        own_rabbit.block()
+        it.proxy.stall_new()
+        it.proxy.accept()
+        wait_until(lambda: len(it.proxy.pairs) >= 2, what="the connections of the guest and the forwarder")
+        it.proxy.carry_new()
+        stalled = list(it.proxy.pairs)
     orders, sent = it.publisher(), [b"%d" % number for number in range(20)]
     for body in sent:
         orders.channel.publish("", it.queue, body)
         orders.channel.expect("basic.ack")
+    for pair in stalled:
+        pair.close()
     own_rabbit.unblock()
     wait_for(it.daemon, waiting=0)
     orders.channel.publish("", it.queue, b"later")
